@@ -38,7 +38,7 @@ pub struct InvalidDuration(pub String);
 fn explained(text: &str) -> String {
     let small = text.to_ascii_lowercase();
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
-        format!("`{text}` has no unit; write {text}s, {text}m or {text}h")
+        format!("`{text}` has no unit; write {text}s, {text}m, {text}h or {text}d")
     } else if small != text && parse(&small).is_ok() {
         format!("`{text}` may mean months; write {small} for minutes")
     } else {
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn what_may_mean_two_things_is_refused_with_what_to_write() {
         let said = |text| parse(text).unwrap_err().to_string();
-        assert_eq!(said("30"), "`30` has no unit; write 30s, 30m or 30h");
+        assert_eq!(said("30"), "`30` has no unit; write 30s, 30m, 30h or 30d");
         assert_eq!(said("5M"), "`5M` may mean months; write 5m for minutes");
     }
 

@@ -76,10 +76,14 @@ ids! {
     SessionId;
     /// An incident; derived from store epoch, monitor and generation.
     IncidentId;
+    /// A warning; derived from store epoch, monitor and what it is about.
+    WarningId;
     /// A channel that notifications go to.
     ChannelId;
     /// A route that picks channels.
     RouteId;
+    /// A public status page.
+    StatusPageId;
     /// A token, of the API or of agents.
     TokenId;
     /// The store's epoch: new at every restore.

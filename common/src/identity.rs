@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use crate::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, TokenId};
+use crate::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, TokenId, WarningId};
 use crate::monitor::Meaning;
 use crate::notify::row::{Purpose, RowSubject};
 use crate::time::Time;
@@ -227,6 +227,33 @@ pub fn system_incident_id(epoch: Epoch, cause: &str, generation: u64) -> Inciden
     IncidentId::from_digest(first_16(&digest))
 }
 
+/// The id of a monitor's warning about `what`: of slow answers since a time, or of a certificate that
+/// ends then, so long before it. A re-evaluation after a crash comes to the same one.
+#[must_use]
+pub fn warning_id(
+    epoch: Epoch,
+    monitor: MonitorId,
+    what: &str,
+    at: Time,
+    before: Duration,
+) -> WarningId {
+    let digest = Hash::of("warning")
+        .bytes(epoch.as_bytes())
+        .bytes(monitor.as_bytes())
+        .text(what)
+        .number(at.as_millis().cast_unsigned())
+        .number(before.as_secs())
+        .end();
+    WarningId::from_digest(first_16(&digest))
+}
+
+/// The id under which a message of a warning is sent again: what else was said of that is settled, and
+/// neither waits for the other.
+#[must_use]
+pub fn resent_warning_id(key: &str) -> WarningId {
+    WarningId::from_digest(first_16(&Hash::of("resent warning").text(key).end()))
+}
+
 /// The nonce of a `CheckNow`: `counter` tells apart those of one monitor in one millisecond.
 /// Derived, not random, so that the simulator repeats it; never zero, which the wire reads as none.
 #[must_use]
@@ -256,6 +283,9 @@ pub fn notification_key(
         RowSubject::Incident(id) => Hash::of("notification")
             .text("incident")
             .bytes(epoch.as_bytes())
+            .bytes(id.as_bytes()),
+        RowSubject::Warning(id) => Hash::of("notification")
+            .text("warning")
             .bytes(id.as_bytes()),
         RowSubject::Test(text) => Hash::of("notification").text("test").text(text),
     };

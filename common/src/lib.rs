@@ -8,6 +8,7 @@
 
 pub mod address;
 pub mod assertion;
+pub mod certificate;
 pub mod decide;
 pub mod difference;
 pub mod duration;
@@ -24,12 +25,16 @@ pub mod problem;
 pub mod public_url;
 pub mod quorum;
 pub mod redact;
+pub mod response_times;
 pub mod result;
 pub mod scalar;
 pub mod schedule;
 pub mod server_names;
 pub mod session;
+pub mod status_page;
 pub mod text;
 pub mod time;
+pub mod uptime;
 pub mod vote;
+pub mod warning;
 pub mod web_session;

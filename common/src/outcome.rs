@@ -200,14 +200,24 @@ reason_codes! {
     Timeout = "timeout";
     /// The name does not exist.
     DnsNxdomain = "dns_nxdomain";
+    /// The name server answered with another response code than expected.
+    DnsRcode = "dns_rcode";
+    /// A record is missing.
+    DnsAnswer = "dns_answer";
     /// The name could not be resolved.
     DnsFailure = "dns_failure";
+    /// More pings stayed without a reply than allowed.
+    PingLoss = "ping_loss";
     /// The connection was refused.
     TcpRefused = "tcp_refused";
     /// The connection was reset.
     TcpReset = "tcp_reset";
     /// No route to the address.
     TcpUnreachable = "tcp_unreachable";
+    /// The server answered something else than was expected of its port.
+    TcpExpect = "tcp_expect";
+    /// The gRPC server says that it does not serve, or does not say.
+    GrpcStatus = "grpc_status";
     /// The certificate is of no trusted authority.
     TlsUntrusted = "tls_untrusted";
     /// The certificate has expired.

@@ -36,8 +36,9 @@ const SERVED: [&str; 13] = [
     "sign-out",
 ];
 
-/// What ping URLs as Cronitor has them begin with. No page does, so that a base may be called so too.
-const PINGS_BY_KEY: &str = "p";
+/// What other paths begin with: ping URLs as Cronitor has them, and pages that are newer than the first
+/// release. Each goes on behind that, with what no path in [`SERVED`] begins with, so that a base may be called so too.
+const SERVED_BELOW: [&str; 5] = ["alerts", "new", "p", "publish", "status"];
 
 /// Reads a public URL; `None` after saying what is wrong with it at `field`. A path that can be one
 /// ends with a slash.
@@ -183,7 +184,7 @@ impl fmt::Display for BasePath {
 #[must_use]
 pub fn is_served(path: &str) -> bool {
     let path = path.strip_prefix('/').unwrap_or(path);
-    let mut served = SERVED.iter().chain([&PINGS_BY_KEY]);
+    let mut served = SERVED.iter().chain(&SERVED_BELOW);
     path.is_empty() || served.any(|served| is_below(path, served))
 }
 
@@ -216,6 +217,7 @@ mod tests {
             ("https://h/ops/heartbeats", "https://h/ops/heartbeats/"),
             ("https://h/pings/", "https://h/pings/"),
             ("https://h/p", "https://h/p/"),
+            ("https://h/alerts", "https://h/alerts/"),
         ] {
             assert_eq!(read(given).as_deref(), Ok(taken));
         }
@@ -276,6 +278,7 @@ mod tests {
             // Redirected, so that relative links work.
             ("/status", "/status"),
             // Nothing of the coordinator's below the base.
+            ("/status/status/acme", "/status/acme"),
             ("/status/nothing", "/status/nothing"),
             ("/status/pinging", "/status/pinging"),
             ("/statuses/agents", "/statuses/agents"),
@@ -286,6 +289,19 @@ mod tests {
             assert_eq!(base.inside(asked), meant, "{asked}");
         }
         assert_eq!(base.link("/agents"), "/status/agents");
+    }
+
+    #[test]
+    fn a_base_that_is_called_as_newer_pages_are_hides_none_of_them() {
+        let base = BasePath::parse("/alerts").unwrap();
+        for (asked, meant) in [
+            ("/alerts/alerts/channels", "/alerts/channels"),
+            ("/alerts/channels", "/alerts/channels"),
+            ("/alerts/new/monitor/http", "/new/monitor/http"),
+            ("/alerts/agents", "/agents"),
+        ] {
+            assert_eq!(base.inside(asked), meant, "{asked}");
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::certificate::Validity;
 use crate::id::{AgentId, MonitorId};
 use crate::monitor::Meaning;
 use crate::outcome::Outcome;
@@ -84,4 +85,7 @@ pub struct CheckResult {
     pub phases: Phases,
     /// What else it saw; present for everything but a plain `Up`.
     pub observation: Option<Box<Observation>>,
+    /// Of the certificates that the check took, the one that ends first. It is decided on when the
+    /// result comes; stores do not keep it.
+    pub certificate: Option<Validity>,
 }

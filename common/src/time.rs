@@ -43,6 +43,14 @@ impl Time {
         Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 
+    /// The last multiple of a step since the Unix epoch that is not after this: the begin of its hour or
+    /// day, in UTC.
+    #[must_use]
+    pub fn floor(self, step: Duration) -> Self {
+        let step = i64::try_from(step.as_millis()).unwrap_or(i64::MAX).max(1);
+        Self(self.0.div_euclid(step).saturating_mul(step))
+    }
+
     /// This moment by a clock that was since set forward by so many milliseconds (back, where
     /// negative). [`Self::EPOCH`] and [`Self::FAR_FUTURE`] are no moments and stay.
     #[must_use]
@@ -125,6 +133,14 @@ mod tests {
         let at = Time::from_millis(1_772_359_323_004);
         assert_eq!(at.to_rfc3339(), "2026-03-01T10:02:03.004Z");
         assert_eq!(Time::parse_rfc3339(&at.to_rfc3339()), Ok(at));
+    }
+
+    #[test]
+    fn a_step_begins_before_the_epoch_as_after_it() {
+        let day = Duration::from_hours(24);
+        assert_eq!(Time::from_secs(86_401).floor(day), Time::from_secs(86_400));
+        assert_eq!(Time::from_secs(-1).floor(day), Time::from_secs(-86_400));
+        assert_eq!(Time::from_secs(0).floor(day), Time::EPOCH);
     }
 
     #[test]

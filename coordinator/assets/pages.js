@@ -1,6 +1,7 @@
 // An open page of the dashboard: hears that something changed, asks for its main part anew, and
 // changes what differs.
 
+import "./forms.js";
 import { morphChildren } from "./morph.js";
 import { localize, nameZone } from "./times.js";
 
@@ -9,6 +10,7 @@ const main = document.getElementById("main");
 let tag = "";
 let asking = false;
 let askAgain = false;
+let left = new AbortController();
 
 function lost(is) {
   document.getElementById("lost").hidden = !is;
@@ -43,7 +45,7 @@ async function refresh() {
     do {
       askAgain = false;
       const path = location.pathname + location.search;
-      const answer = await fetch(path, { headers: { ...PART, "if-none-match": tag }, cache: "no-store" });
+      const answer = await fetch(path, { headers: { ...PART, "if-none-match": tag }, cache: "no-store", signal: left.signal });
       if (answer.status === 401) return location.reload();
       wrong(answer.headers.get("x-vigilmon-heartbeats"));
       if (answer.status !== 304) {
@@ -55,7 +57,7 @@ async function refresh() {
       lost(false);
     } while (askAgain);
   } catch {
-    lost(true);
+    lost(!left.signal.aborted);
   } finally {
     asking = false;
   }
@@ -87,6 +89,16 @@ function listen() {
 function hush() {
   stream?.close();
   stream = null;
+}
+
+// Who sends a form leaves the page. What it still asks then may be refused: signing out is such a form.
+function leave() {
+  hush();
+  left.abort();
+  setTimeout(() => {
+    left = new AbortController();
+    refresh().then(listen);
+  }, 5000);
 }
 
 document.addEventListener("visibilitychange", () => (document.hidden ? hush() : listen()));
@@ -143,6 +155,10 @@ document.addEventListener("submit", async (event) => {
   button.disabled = false;
 });
 
+document.addEventListener("submit", (event) => {
+  if (!event.defaultPrevented && event.target.method === "post") leave();
+});
+
 // Copies the text of an element; where the browser does not let us, selects it.
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("button[data-copy]");
@@ -160,3 +176,15 @@ document.addEventListener("click", async (event) => {
 // The time zone of whoever begins to fill in a form, unless they say another.
 const zone = document.querySelector("input[data-zone]");
 if (zone && !zone.value) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone ?? "";
+
+// Takes what was typed along to the form of another kind.
+document.addEventListener("click", (event) => {
+  const link = event.target.closest(".kinds a[data-takes-along]");
+  const form = document.getElementById("form");
+  if (!link || !form || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  const what = Object.assign(document.createElement("input"), { type: "hidden", name: "do", value: "fill" });
+  form.append(what);
+  form.action = link.href;
+  form.submit();
+});

@@ -19,6 +19,10 @@ function write(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
+function clock(time) {
+  return time.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
+}
+
 function local(time) {
   const clock = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" };
   const today = time.toDateString() === new Date().toDateString();
@@ -38,7 +42,7 @@ export function localize(root) {
     } else if (element.dataset.shown !== utc) {
       element.dataset.shown = utc;
       element.title = full;
-      write(element, local(time));
+      write(element, element.classList.contains("clock") ? clock(time) : local(time));
     }
   }
 }

@@ -26,15 +26,16 @@ use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_runtime::{descriptors, random};
 
+use crate::channels::Checker;
 use crate::context;
 use crate::demo::DemoSite;
 use crate::demo::inbox::Inbox;
-use crate::doorway::Listener;
-use crate::engine::{self, Actor, Handle, Knocks};
+use crate::engine::{self, Actor, Handle, IntakeStatus};
 use crate::grpc::agent::AgentSessions;
-use crate::grpc::{self, Api, Checker, Surroundings};
+use crate::grpc::{self, Api, Surroundings};
 use crate::http::demo::{Demo, PAGES_MAX};
-use crate::http::{self, Hosts, HttpServer, Pings, Readiness, Site};
+use crate::http::{self, Hosts, HttpServer, Pings, PublicPages, Readiness, Site};
+use crate::listener::Listener;
 use crate::metrics::Metrics;
 use crate::notify::{self, Senders};
 use crate::options::Options;
@@ -155,8 +156,8 @@ impl App {
             smtp: options.smtp.clone(),
             data: Some(data.clone()),
         };
-        // From here on pings are taken: what could not be heard before is told ahead of them.
-        engine.hearing().begins();
+        // From here on pings are taken: the downtime until now is told ahead of them.
+        engine.intake().open();
         let readiness = start_servers(
             listeners,
             certificates,
@@ -227,7 +228,7 @@ impl App {
 
     async fn shut_down_parts(self) -> anyhow::Result<()> {
         self.readiness.gone("the coordinator is stopping");
-        self.engine.hearing().ends(self.engine.clock().now());
+        self.engine.intake().close();
         self.engine.close_sessions();
         let parts = [
             // As logs have called them since the first release.
@@ -305,7 +306,7 @@ async fn start_engine(
         owners: options.owners,
         public_url: link_base(public_url),
         probe_addresses: local.probe_addresses.clone().map(Arc::new),
-        hearing: engine::Hearing::not_yet(),
+        intake: IntakeStatus::closed(),
         bodies_max: BODIES_TOTAL_MAX,
     };
     let engine = engine::start(engine, core).await?;
@@ -372,14 +373,24 @@ fn start_servers(
     local: &Local,
     servers: &Supervisor,
 ) -> anyhow::Result<Readiness> {
+    let channels = Arc::new(channels);
     let waits = std::iter::once(CONTEXT.to_owned()).chain(local.waits_for.iter().cloned());
+    let hosts = Arc::new(Hosts::new(public_url, listeners.http.local_addr().ok()));
+    let status_pages = PublicPages::new(
+        engine.clone(),
+        &link_base(public_url),
+        Arc::clone(&hosts),
+        servers.stop_token(),
+    );
     let site = Site {
         engine: engine.clone(),
         readiness: Readiness::waiting_for(waits),
-        hosts: Arc::new(Hosts::new(public_url, listeners.http.local_addr().ok())),
+        hosts,
+        status_pages: status_pages.clone(),
         public_url: Arc::new(public_url.clone()),
         web_sessions: web_sessions.clone(),
         key: channels.key.clone(),
+        channels: Arc::clone(&channels),
         stop: servers.stop_token(),
     };
     let readiness = site.readiness.clone();
@@ -389,7 +400,7 @@ fn start_servers(
         engine: engine.clone(),
         public_url: link_base(public_url).into(),
         key,
-        channels: Arc::new(channels),
+        channels,
         surroundings,
         stop: servers.stop_token(),
         web_sessions: web_sessions.clone(),
@@ -401,13 +412,15 @@ fn start_servers(
         serve_http(listener, server, servers);
     }
     let server = http_server(http::router(site, demo), Some(pings));
-    let server = server.below(BasePath::of(public_url));
+    let server = server
+        .below(BasePath::of(public_url))
+        .with_status_pages(status_pages);
     match shown.http {
         Some(shown) => {
             let address = listeners.http.local_addr()?;
-            let (config, knocks) = (shown.https()?, engine.knocks());
+            let (config, intake) = (shown.https()?, engine.intake().clone());
             let stop = servers.stop_token();
-            let connections = tls::accept(listeners.http, config, knocks, servers, stop);
+            let connections = tls::accept(listeners.http, config, intake, servers, stop);
             serve_http(
                 Secure {
                     address,
@@ -430,7 +443,9 @@ fn start_grpc(
     servers: &Supervisor,
 ) {
     let stop = servers.stop_token();
-    let connections = tls::accept(listener, config, Knocks::unheeded(), servers, stop.clone());
+    // No pings come here.
+    let intake = IntakeStatus::default();
+    let connections = tls::accept(listener, config, intake, servers, stop.clone());
     let agents = AgentSessions::new(api.engine.clone(), servers.clone());
     let incoming = ReceiverStream::new(connections);
     let serve = grpc::serve(api, agents, reflection, incoming, stop.cancelled_owned());

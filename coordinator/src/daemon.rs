@@ -1,7 +1,6 @@
 //! The coordinator as a process of its own: flags, environment and file say what [`crate::app`]
 //! is to do.
 
-use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -12,6 +11,7 @@ use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
+use vigilmon_runtime::terminal::{complain, misused};
 use vigilmon_runtime::{service, settings};
 
 use crate::app::{App, Local};
@@ -19,9 +19,6 @@ use crate::arguments::{Arguments, Instead};
 use crate::health;
 use crate::options::{DaemonFlags, Options};
 use crate::restore::{self, RestoreArgs};
-
-/// What was asked for cannot be done: nothing was started.
-const MISUSED: u8 = 2;
 
 /// The whole program, from its arguments to its exit code.
 #[must_use]
@@ -114,14 +111,4 @@ fn reload(daemon: &DaemonFlags, app: &App, logs: &Logs) {
         Err(error) => tracing::error!(%error, "settings not read again: all stays as it was"),
     }
     service::ready();
-}
-
-fn misused(text: &str) -> ExitCode {
-    complain(text);
-    ExitCode::from(MISUSED)
-}
-
-fn complain(text: &str) {
-    // Without stderr there is nobody to tell.
-    let _ = std::io::stderr().write_all(text.as_bytes());
 }

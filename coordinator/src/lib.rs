@@ -2,14 +2,15 @@
 
 pub mod app;
 pub mod arguments;
+pub mod channels;
 pub mod context;
 pub mod daemon;
 pub mod demo;
-mod doorway;
 pub mod engine;
 pub mod grpc;
 pub mod health;
 pub mod http;
+mod listener;
 pub mod metrics;
 pub mod notify;
 pub mod options;

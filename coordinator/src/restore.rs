@@ -51,13 +51,14 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let state = &read.state;
     let open = state.incidents.values().filter(|i| i.is_open());
     let said = format!(
-        "restored {}, {}, {}, {} and {} of {} into {}\n\
+        "restored {}, {}, {}, {}, {} and {} of {} into {}\n\
          what happened since is not known: tokens that were revoked since are good again, and \
          incidents that began since open anew\n",
         counted(state.monitors.len(), "monitor"),
         counted(state.heartbeats.len(), "heartbeat"),
         counted(state.channels.len(), "channel"),
         counted(state.routes.len(), "route"),
+        counted(state.status_pages.len(), "status page"),
         counted(open.count(), "open incident"),
         read.made_at.to_rfc3339(),
         args.data.display(),

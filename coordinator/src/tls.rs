@@ -18,6 +18,7 @@ use rcgen::{
 use sha2::{Digest, Sha256};
 
 mod accept;
+pub(crate) mod client_certificate;
 mod machine;
 mod server_tls;
 

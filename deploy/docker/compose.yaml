@@ -22,6 +22,8 @@ x-agent: &agent
   build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: agent}
   depends_on: {coordinator: {condition: service_healthy}}
   volumes: ["agents:/agents:ro"]
+  # Lets it send pings without privileges.
+  sysctls: {net.ipv4.ping_group_range: "0 2147483647"}
 
 services:
   coordinator:

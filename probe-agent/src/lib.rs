@@ -18,7 +18,6 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tracing::info;
 use vigilmon_common::id::BootId;
-use vigilmon_common::monitor::CAPABILITIES;
 use vigilmon_common::session::agent::{Limits as Retain, Settings};
 use vigilmon_common::session::messages::Leave;
 use vigilmon_runtime::clock::SharedClock;
@@ -93,6 +92,7 @@ impl Agent {
         let (control, orders) = mpsc::channel(control::ORDERS_MAX);
         let metrics = Arc::new(Metrics::new(options.region.as_str()));
         info!(agent = %options.name, region = %options.region, "agent starts");
+        let capabilities = probe.capabilities().into_iter();
         let runner = Runner::new(Parts {
             probe,
             clock: AgentClock::start(clock),
@@ -101,7 +101,7 @@ impl Agent {
                 name: options.name,
                 boot: BootId::from_bytes(random::bytes()),
                 build: env!("CARGO_PKG_VERSION").to_owned(),
-                capabilities: CAPABILITIES.iter().map(ToString::to_string).collect(),
+                capabilities: capabilities.map(str::to_owned).collect(),
                 region: options.region,
                 limits: Retain::DEFAULT,
             },

@@ -1,12 +1,11 @@
 //! `vigilmon-agent`: the probe agent as a process of its own.
 
-use std::io::Write;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::Parser;
 use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
 use vigilmon_agent::flags::{Flags, Plan, Surroundings};
@@ -15,10 +14,8 @@ use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
+use vigilmon_runtime::terminal::{complain, misused};
 use vigilmon_runtime::{service, settings};
-
-/// What was asked for cannot be done: nothing was started.
-const MISUSED: u8 = 2;
 
 fn main() -> ExitCode {
     let flags = Flags::parse();
@@ -34,7 +31,10 @@ fn main() -> ExitCode {
         Ok(logs) => logs,
         Err(invalid) => return misused(&format!("error: {invalid}\n")),
     };
-    let runtime = tokio::runtime::Runtime::new().map_err(anyhow::Error::from);
+    // One thread: to wake others costs more than they would take over. It carries thousands of
+    // checks a second; beyond that a region has more agents.
+    let runtime = Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(anyhow::Error::from);
     if flags.health {
         return match runtime.and_then(|runtime| runtime.block_on(ask(&plan))) {
             Ok(()) => ExitCode::SUCCESS,
@@ -111,14 +111,4 @@ async fn reload(flags: &Flags, around: &Surroundings, control: &Control, logs: &
         Err(error) => tracing::error!(%error, "settings not read again: all stays as it was"),
     }
     service::ready();
-}
-
-fn misused(text: &str) -> ExitCode {
-    complain(text);
-    ExitCode::from(MISUSED)
-}
-
-fn complain(text: &str) {
-    // Without stderr there is nobody to tell.
-    let _ = std::io::stderr().write_all(text.as_bytes());
 }

@@ -3,19 +3,25 @@
 use std::future::Future;
 use std::time::Duration;
 
+use vigilmon_common::certificate::Validity;
+use vigilmon_common::monitor::CAPABILITIES;
 use vigilmon_common::outcome::Outcome;
 use vigilmon_common::result::{Observation, Phases};
 use vigilmon_common::schedule::CheckSpec;
 
-/// What one check saw. When it started and how long it took is the runner's to say.
+/// What one check saw. When it started is the runner's to say.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Checked {
     /// What it saw.
     pub outcome: Outcome,
+    /// How long the target took, where that is not the length of the check.
+    pub took: Option<Duration>,
     /// Where the time went.
     pub phases: Phases,
     /// What else it saw; present for everything but a plain `Up`.
     pub observation: Option<Box<Observation>>,
+    /// Of the certificates that it took, the one that ends first.
+    pub certificate: Option<Validity>,
 }
 
 impl Checked {
@@ -24,8 +30,10 @@ impl Checked {
     pub fn bare(outcome: Outcome) -> Self {
         Self {
             outcome,
+            took: None,
             phases: Phases::default(),
             observation: None,
+            certificate: None,
         }
     }
 }
@@ -35,4 +43,9 @@ pub trait Probe: Send + Sync + 'static {
     /// Makes one check. It ends by itself within `timeout`, redirects included: that bound is part
     /// of what a check means, and the outcome names the phase in which it was reached.
     fn check(&self, spec: &CheckSpec, timeout: Duration) -> impl Future<Output = Checked> + Send;
+
+    /// What it can do here. Monitors that need more are given to others.
+    fn capabilities(&self) -> Vec<&'static str> {
+        CAPABILITIES.to_vec()
+    }
 }

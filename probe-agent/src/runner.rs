@@ -9,11 +9,13 @@ mod effects;
 mod warnings;
 
 use std::collections::{HashMap, VecDeque};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 use tokio::task::{Id, JoinSet};
+use tokio::time::Sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 use vigilmon_common::address::AddressPolicy;
@@ -28,7 +30,7 @@ use crate::link::{Backfill, Connection, Dialer, Event, Happened};
 use crate::metrics::Metrics;
 use crate::probe::Probe;
 use crate::time::AgentClock;
-use checks::{Made, Underway};
+use checks::{Ended, Made, OVERDUE_EVERY, Underway};
 use warnings::Warnings;
 
 /// Events of streams that wait for the runner; a stream that fills this waits.
@@ -81,6 +83,8 @@ pub(crate) struct Runner<P> {
     wanted: VecDeque<agent::Effect>,
     checks: JoinSet<Made>,
     underway: HashMap<Id, Underway>,
+    /// Rings for a look at checks that do not end.
+    overdue: Pin<Box<Sleep>>,
     connection: Option<Connection>,
     backfill: Option<Backfill>,
     streams: u64,
@@ -93,9 +97,10 @@ pub(crate) struct Runner<P> {
 /// What the runner waited for.
 enum Turn {
     Link(Event),
-    Checked(Id, Option<Made>),
+    Checked(Ended),
     Ordered(Order),
     Time,
+    Overdue,
     Stop,
 }
 
@@ -117,6 +122,7 @@ impl<P: Probe> Runner<P> {
             wanted: VecDeque::new(),
             checks: JoinSet::new(),
             underway: HashMap::new(),
+            overdue: Box::pin(tokio::time::sleep(OVERDUE_EVERY)),
             connection: None,
             backfill: None,
             streams: 0,
@@ -140,12 +146,10 @@ impl<P: Probe> Runner<P> {
         let sleep = self.until_next_wake();
         tokio::select! {
             event = self.events.recv() => event.map_or(Turn::Time, Turn::Link),
-            Some(ended) = self.checks.join_next_with_id() => match ended {
-                Ok((id, made)) => Turn::Checked(id, Some(made)),
-                Err(broken) => Turn::Checked(broken.id(), None),
-            },
+            Some(ended) = self.checks.join_next_with_id() => Turn::Checked(ended),
             Some(order) = self.orders.recv() => Turn::Ordered(order),
             () = tokio::time::sleep(sleep) => Turn::Time,
+            () = self.overdue.as_mut(), if !self.underway.is_empty() => Turn::Overdue,
             () = stop.cancelled(), if self.stopping.is_none() => Turn::Stop,
         }
     }
@@ -169,7 +173,14 @@ impl<P: Probe> Runner<P> {
     fn apply(&mut self, turn: Turn) {
         match turn {
             Turn::Link(event) => self.link(event),
-            Turn::Checked(id, made) => self.checked(id, made),
+            Turn::Checked(ended) => {
+                let mut next = Some(ended);
+                // Checks that start together end soon after each other, and share this turn.
+                while let Some(ended) = next {
+                    self.checked(ended);
+                    next = self.checks.try_join_next_with_id();
+                }
+            }
             // Whoever asked may have gone.
             Turn::Ordered(Order::Answer(reply)) => drop(reply.send(())),
             Turn::Ordered(Order::Dial(dialer)) => {
@@ -184,6 +195,7 @@ impl<P: Probe> Runner<P> {
                 self.schedule(schedule::Input::Tick);
                 self.session(agent::Input::Tick);
             }
+            Turn::Overdue => self.end_overdue(),
             Turn::Stop => {
                 info!(running = self.underway.len(), "stopping");
                 self.stopping = Some(self.clock.now().monotonic);

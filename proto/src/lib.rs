@@ -6,6 +6,7 @@
 #![warn(missing_docs)]
 
 pub mod convert;
+pub mod keys;
 pub mod limits;
 
 /// The protocol between agents and coordinator, and the public API.

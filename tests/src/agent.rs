@@ -1,6 +1,6 @@
 //! `vigilmon-agent`, as the operator of a region starts it.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
 use tempfile::TempDir;
@@ -18,12 +18,19 @@ pub struct Agent {
     grpc: String,
     authority: std::path::PathBuf,
     region: String,
+    environment: Vec<(String, OsString)>,
 }
 
 impl Agent {
     /// Asks for a token and starts an agent with it; its region comes to be by that.
     #[must_use]
     pub fn start(up: &Up, region: &str) -> Self {
+        Self::start_with(up, region, &[] as &[(&str, &str)])
+    }
+
+    /// As [`Agent::start`], with variables of the environment.
+    #[must_use]
+    pub fn start_with(up: &Up, region: &str, environment: &[(&str, impl AsRef<OsStr>)]) -> Self {
         let made = up
             .cli()
             .json(&["agent", "token", "add", "--region", region]);
@@ -33,14 +40,26 @@ impl Agent {
             .to_owned();
         let folder = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
         let authority = up.data().join("ca.pem");
-        let process = launch(folder.path(), &up.grpc(), &authority, region, &token);
-        let region = region.to_owned();
+        let environment: Vec<(String, OsString)> = environment
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), value.as_ref().to_owned()))
+            .collect();
+        let grpc = up.grpc();
+        let process = launch(
+            folder.path(),
+            &grpc,
+            &authority,
+            region,
+            &token,
+            &environment,
+        );
         Self {
             folder,
             token,
-            grpc: up.grpc(),
+            grpc,
             authority,
-            region,
+            region: region.to_owned(),
+            environment,
             process,
         }
     }
@@ -71,6 +90,7 @@ impl Agent {
             grpc: up.grpc(),
             authority,
             region: region.to_owned(),
+            environment: vec![],
         }
     }
 
@@ -89,12 +109,23 @@ impl Agent {
             &self.authority,
             &self.region,
             &self.token,
+            &self.environment,
         );
     }
 }
 
-fn launch(folder: &Path, grpc: &str, authority: &Path, region: &str, token: &str) -> Process {
-    Plan::new(programs::vigilmon("vigilmon-agent"))
+fn launch(
+    folder: &Path,
+    grpc: &str,
+    authority: &Path,
+    region: &str,
+    token: &str,
+    environment: &[(String, OsString)],
+) -> Process {
+    let plan = Plan::new(programs::vigilmon("vigilmon-agent"));
+    let environment = environment.iter();
+    environment
+        .fold(plan, |plan, (name, value)| plan.env(name, value))
         .args([
             "--coordinator",
             &format!("https://{grpc}"),

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::background::wait_for;
 use crate::process::{Plan, Process};
-use crate::{ports, wait};
+use crate::{ports, programs, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,6 +25,11 @@ const ARGUMENTS: [&str; 8] = [
     "--disable-component-update",
     "--disable-sync",
 ];
+
+/// Gives the findings of axe-core as lines.
+const AXE_RUN: &str =
+    "return axe.run().then(({ violations }) => violations.map(({ id, help, nodes }) =>
+    `${id}: ${help}: ${nodes.map(node => node.html.slice(0, 200)).join(' | ')}`))";
 
 /// A browser with a profile of its own.
 pub struct Browser {
@@ -118,6 +123,19 @@ impl Browser {
         let entries = log.as_array().cloned().unwrap_or_default();
         let severe = entries.iter().filter(|entry| entry["level"] == "SEVERE");
         severe.map(|entry| entry["message"].to_string()).collect()
+    }
+
+    /// What axe-core, a checker of accessibility, finds wrong with the page as it is shown: rule,
+    /// remedy and the elements, a line each.
+    #[track_caller]
+    #[must_use]
+    pub fn accessibility_findings(&self) -> Vec<String> {
+        let axe = programs::python_file("axe_core_python/axe.min.js");
+        let axe = std::fs::read_to_string(axe).expect("it is text");
+        let script = format!("{axe};\n{AXE_RUN}");
+        let found = self.ask("execute/sync", &json!({ "script": script, "args": [] }));
+        let found = found.as_array().expect("it answers with a list");
+        found.iter().map(ToString::to_string).collect()
     }
 
     #[track_caller]

@@ -9,13 +9,16 @@
 
 pub mod agent;
 pub mod application;
+pub mod authority;
 pub mod background;
 pub mod browser;
 pub mod cli;
 pub mod crowd;
 pub mod discord;
 pub mod disk;
+pub mod dnsmasq;
 pub mod docs;
+pub mod health;
 pub mod mail;
 pub mod network;
 pub mod nginx;
@@ -27,5 +30,6 @@ pub mod receiver;
 pub mod redis;
 pub mod slack;
 pub mod target;
+pub mod tls_server;
 pub mod up;
 pub mod wait;

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use serde::Deserialize;
 use tempfile::TempDir;
 
+use crate::authority::Authority;
 use crate::process::{Plan, Process};
 use crate::{ports, programs, wait};
 
@@ -181,23 +181,11 @@ impl MailServer {
 
 /// Makes an authority and a certificate for loopback, and adds what starts the server with it.
 fn certified(plan: Plan, folder: &Path, kind: &str) -> Plan {
-    let mut authority = CertificateParams::default();
-    authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let key = KeyPair::generate().expect("a key can be made");
-    let signed = authority.self_signed(&key).expect("it can be signed");
-    let issuer = Issuer::new(authority, key);
-    let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
-    let own = CertificateParams::new(names).expect("the names are good");
-    let own_key = KeyPair::generate().expect("a key can be made");
-    let own = own.signed_by(&own_key, &issuer).expect("it can be signed");
-    let write = |name: &str, text: String| {
-        let file = folder.join(name);
-        fs::write(&file, text).expect("the folder can be written to");
-        file
-    };
-    write(AUTHORITY, signed.pem());
+    let authority = Authority::new();
+    fs::write(folder.join(AUTHORITY), authority.pem()).expect("the folder can be written to");
+    let [certificate, key] = authority.issue(folder, |_| {});
     plan.args([kind, "--cert"])
-        .args([write("cert.pem", own.pem())])
+        .args([certificate])
         .args(["--key"])
-        .args([write("key.pem", own_key.serialize_pem())])
+        .args([key])
 }

@@ -26,11 +26,17 @@ impl Nginx {
     /// nginx has it.
     #[must_use]
     pub fn start(port: u16, locations: &str) -> Self {
+        Self::start_with(port, "", locations)
+    }
+
+    /// The same with lines of their own beside the `server`.
+    #[must_use]
+    pub fn start_with(port: u16, beside: &str, locations: &str) -> Self {
         let folder = TempDir::with_prefix("vigilmon-nginx-").expect("a folder can be made");
         let account = getuid().is_root().then_some(NOBODY);
         chown(folder.path(), account, account).expect("root may do that");
         let file = folder.path().join("nginx.conf");
-        fs::write(&file, configuration(port, locations)).expect("the folder is ours");
+        fs::write(&file, configuration(port, beside, locations)).expect("the folder is ours");
         let mut server = Plan::new("/usr/sbin/nginx")
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
             .args([folder.path()])
@@ -49,12 +55,12 @@ impl Nginx {
 }
 
 /// One process, so that it ends with its test; compressing, as Debian has it.
-fn configuration(port: u16, locations: &str) -> String {
+fn configuration(port: u16, beside: &str, locations: &str) -> String {
     let kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let folders = kinds.map(|kind| format!("    {kind}_temp_path {kind};\n"));
     format!(
         "daemon off;\nmaster_process off;\npid nginx.pid;\nevents {{}}\nhttp {{\n{}    \
-         access_log off;\n    gzip on;\n    server {{\n        listen 127.0.0.1:{port};\n\
+         access_log off;\n    gzip on;\n{beside}\n    server {{\n        listen 127.0.0.1:{port};\n\
          {locations}\n    }}\n}}\n",
         folders.concat()
     )

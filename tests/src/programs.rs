@@ -18,6 +18,16 @@ pub fn python(name: &str) -> PathBuf {
     )
 }
 
+/// A file of the Python environment's packages, by its path below `site-packages`.
+#[must_use]
+pub fn python_file(path: &str) -> PathBuf {
+    let libraries = there(place("VIGILMON_TEST_PYTHON", "tests/python").join("lib"));
+    let versions = std::fs::read_dir(libraries).expect("the folder can be read");
+    let mut versions = versions.map(|version| version.expect("the folder can be read").path());
+    let version = versions.next().expect("an environment has one Python");
+    there(version.join("site-packages").join(path))
+}
+
 /// A folder of the tests' own files.
 #[must_use]
 pub fn tests() -> &'static Path {

@@ -12,4 +12,5 @@ pub mod settings;
 pub mod signals;
 pub mod supervisor;
 pub mod telemetry;
+pub mod terminal;
 pub mod tls;

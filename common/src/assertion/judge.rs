@@ -14,13 +14,13 @@ use serde_json::Value;
 
 use super::{Held, JsonAssertion, Pattern, white_space};
 use crate::duration;
-use crate::monitor::HttpSpec;
 use crate::monitor::http::{DegradedLatency, ExpectHeader};
+use crate::monitor::{HttpSpec, Options};
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::redact;
 
 /// What came back.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Answer<'a> {
     /// The status of the last hop.
     pub status: u16,
@@ -91,26 +91,49 @@ pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
 /// Judges an answer.
 #[must_use]
 pub fn judge(spec: &HttpSpec, answer: &Answer<'_>) -> Verdict {
+    verdict(|| assertions(spec), answer, Some(answer.status))
+}
+
+/// Judges how long a check took that has seen what it should, for kinds that demand nothing else.
+#[must_use]
+pub fn judge_latency(options: &Options, took: Duration) -> Verdict {
+    let answer = Answer {
+        took,
+        ..Answer::default()
+    };
+    let limits = || limits(options.max_latency, options.degraded_latency);
+    verdict(limits, &answer, None)
+}
+
+/// The judgement of these assertions: the first that fails is the reason.
+fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
+    assertions: impl Fn() -> A,
+    answer: &Answer<'_>,
+    status: Option<u16>,
+) -> Verdict {
     let seen = Seen::of(answer);
-    let Some(first) = assertions(spec).find_map(|assertion| assertion.judge(&seen)) else {
+    let Some(first) = assertions().find_map(|assertion| assertion.judge(&seen)) else {
         return Verdict {
             outcome: Outcome::Up,
             assertions: Vec::new(),
             hint: String::new(),
         };
     };
-    let line = |assertion: Assertion<'_>| match assertion.judge(&seen) {
+    let line = |assertion: Assertion<'a>| match assertion.judge(&seen) {
         Some(failure) => format!("{assertion}: failed, {}", failure.evidence),
         None => format!("{assertion}: ok"),
     };
-    let reason = Reason::new(first.code, first.text).with_status(answer.status);
+    let reason = Reason {
+        status_code: status,
+        ..Reason::new(first.code, first.text)
+    };
     Verdict {
         outcome: if first.degraded {
             Outcome::Degraded(reason)
         } else {
             Outcome::Down(reason)
         },
-        assertions: assertions(spec).map(line).collect(),
+        assertions: assertions().map(line).collect(),
         hint: first.hint,
     }
 }
@@ -167,8 +190,16 @@ fn assertions(spec: &HttpSpec) -> impl Iterator<Item = Assertion<'_>> {
         )
         .chain(spec.matches.iter().map(Assertion::Matches))
         .chain(spec.json.iter().map(Assertion::Json))
-        .chain(spec.max_latency.map(Assertion::MaxLatency))
-        .chain(spec.degraded_latency.map(Assertion::DegradedLatency))
+        .chain(limits(spec.max_latency, spec.degraded_latency))
+}
+
+/// The demands on the time that a check takes.
+fn limits<'a>(
+    max: Option<Duration>,
+    degraded: Option<DegradedLatency>,
+) -> impl Iterator<Item = Assertion<'a>> {
+    let max = max.map(Assertion::MaxLatency).into_iter();
+    max.chain(degraded.map(Assertion::DegradedLatency))
 }
 
 /// An assertion that failed.

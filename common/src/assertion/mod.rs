@@ -7,9 +7,9 @@ mod json;
 mod judge;
 mod path_guard;
 mod pattern;
-mod white_space;
+pub mod white_space;
 
 pub use json::{Held, InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
-pub use judge::{Answer, Needed, Verdict, judge, needed};
+pub use judge::{Answer, Needed, Verdict, judge, judge_latency, needed};
 pub use path_guard::{PATH_MAX, Refused};
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

@@ -28,6 +28,21 @@ pub(super) fn hint(document: &Value, keyword: &str) -> String {
     }
 }
 
+/// The JSON assertion that a hint of ours says to write instead of a keyword.
+#[must_use]
+pub fn suggested(hint: &str) -> Option<String> {
+    let (_, quoted) = hint.split_once("write --json '")?;
+    let (quoted, _) = quoted.rsplit_once("' instead")?;
+    Some(quoted.replace(r"'\''", "'"))
+}
+
+/// Whether a JSON assertion that was suggested stands for this keyword.
+#[must_use]
+pub fn stands_for(assertion: &str, keyword: &str) -> bool {
+    let demand = |(key, value): (String, Value)| format!("{} == {value}", step(&key));
+    pair(keyword).is_some_and(|pair| assertion.ends_with(&demand(pair)))
+}
+
 /// The key and value that a keyword names: `"status":"ok"`, with or without braces.
 fn pair(keyword: &str) -> Option<(String, Value)> {
     let trimmed = keyword.trim().trim_end_matches(',');
@@ -64,5 +79,29 @@ fn step(key: &str) -> String {
         format!(".{key}")
     } else {
         format!("[{}]", Value::from(key))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn what_a_hint_suggests_can_be_written_in_place_of_its_keyword() {
+        let document = json!({ "status": "ok", "checks": [{ "it's": "Ana's" }] });
+        for (keyword, assertion) in [
+            (r#""status": "ok""#, r#"$.status == "ok""#),
+            (r#"{"status" : "ok"}"#, r#"$.status == "ok""#),
+            (r#""it's" : "Ana's","#, r#"$.checks[0]["it's"] == "Ana's""#),
+        ] {
+            let found = suggested(&hint(&document, keyword));
+            assert_eq!(found.as_deref(), Some(assertion));
+            assert!(stands_for(assertion, keyword));
+            assert!(!stands_for(assertion, r#""state": "ok""#));
+        }
+        assert_eq!(suggested(&hint(&document, "all is well")), None);
+        assert_eq!(suggested("write --json"), None);
     }
 }

@@ -10,6 +10,7 @@ use crate::name::Region;
 use crate::result::CheckResult;
 use crate::time::Time;
 use crate::vote::SummaryEntry;
+use crate::warning::{Warned, Warning};
 
 /// What happened.
 #[derive(Clone, Debug)]
@@ -72,6 +73,9 @@ pub enum Effect {
         /// After.
         to: Status,
     },
+    /// People are to hear of something that is no outage yet: tell who must be told, and commit it with
+    /// what [`super::MonitorState::durable`] returns.
+    Warning(Box<Warning>),
     /// What [`super::MonitorState::durable`] returns changed without a transition: commit it.
     Save,
 }
@@ -105,6 +109,8 @@ pub struct Durable {
     /// Regions whose failing was closed by hand with a regional incident; sorted. None opens a
     /// regional incident again until it voted Up once. A global one opens all the same.
     pub muted_regions: Vec<Region>,
+    /// What people were warned of.
+    pub warned: Warned,
 }
 
 /// A status and since when it holds.

@@ -24,6 +24,7 @@ impl MonitorState {
             }
         }
         self.settle(now, effects);
+        self.warn_of_latency(now, effects);
         if std::mem::take(&mut self.unsaved) {
             effects.push(Effect::Save);
         }
@@ -182,6 +183,7 @@ impl MonitorState {
         let all = stale.chain(rounds).chain(lasting).chain(given_up);
         all.chain(narrows)
             .chain(self.next_periodic_ask())
+            .chain(self.degraded_clears_at())
             .chain(unsaid)
             .filter(|&at| at > now)
             .min()

@@ -41,11 +41,13 @@ mod summary;
 mod times;
 mod view;
 mod voter;
+mod warnings;
 
 #[cfg(test)]
 mod tests;
 
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};
+pub(crate) use scope::NARROW_AFTER;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use region::{Count, RegionState, Scratch};
@@ -88,6 +90,8 @@ pub struct MonitorState {
     wake: Time,
     /// Whether an Up result of a region that votes Up changes nothing.
     steady: bool,
+    /// Since when answers are fast again while people think that they are slow.
+    fast_since: Option<Time>,
 }
 
 /// Whether a monitor's results are wanted.
@@ -143,6 +147,7 @@ impl MonitorState {
             born: now,
             wake: now,
             steady: false,
+            fast_since: None,
         };
         state
             .durable
@@ -237,9 +242,13 @@ impl MonitorState {
         for at in [
             &mut self.refuted_since,
             &mut self.failing_since,
+            &mut self.fast_since,
             &mut self.durable.incidents.last_ended_at,
         ] {
             *at = at.map(|at| at.moved(by_millis));
+        }
+        if let Some(slow) = &mut self.durable.warned.degraded {
+            slow.since = slow.since.moved(by_millis);
         }
         for said in self.before_start.iter_mut().chain(&mut self.durable.said) {
             said.since = said.since.moved(by_millis);
@@ -268,6 +277,10 @@ impl MonitorState {
             return;
         };
         let window = self.rules.window();
+        // What comes later than that may tell of a certificate that was renewed since.
+        if let Some(certificate) = result.certificate.filter(|_| now < started + window) {
+            self.certificate_seen(at, certificate, now, effects);
+        }
         let up = result.outcome == Outcome::Up;
         if self.steady && up && self.voters[at].renew(started, now, window) {
             return;
@@ -287,6 +300,7 @@ impl MonitorState {
         let was_down = voter.counts(now, window) && voter.vote == Some(Vote::Down);
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
         voter.absorb(started, &result.outcome, &self.rules);
+        voter.note_critical(&result.outcome, result.took, &self.rules);
         let at = self.retire_predecessor(at);
         if result.outcome.is_down() && !was_down && self.scope() != Some(Scope::Global) {
             self.suspect(at, started, Some(result.run), now, effects);

@@ -30,6 +30,8 @@ pub(super) struct RegionState {
     pub(super) confirmed: bool,
     repeated: bool,
     pub(super) degraded: bool,
+    /// Whether it is slower than the second threshold.
+    pub(super) critical: bool,
     /// When enough of its agents voted Down; only of a Down vote.
     pub(super) down_since: Time,
     /// The same, where the region was known to be up before: it may confirm another.
@@ -56,6 +58,7 @@ pub(super) struct Count {
     /// Confirmed Down votes that may open.
     pub(super) deciding: u8,
     pub(super) degraded: u8,
+    pub(super) critical: u8,
 }
 
 impl Count {
@@ -82,6 +85,7 @@ impl RegionState {
             confirmed: false,
             repeated: false,
             degraded: false,
+            critical: false,
             down_since: Time::EPOCH,
             turned_down: None,
             run_started: Time::EPOCH,
@@ -149,6 +153,7 @@ pub(super) fn tally(
         count.live_up += u8::from(region.is_live_up());
         count.deciding += u8::from(region.confirmed && region.in_window);
         count.degraded += u8::from(region.degraded);
+        count.critical += u8::from(region.critical);
     }
     count
 }
@@ -163,7 +168,8 @@ fn tally_one<'a>(
 ) {
     let window = rules.window();
     let (mut total, mut in_window, mut repeated) = (0, 0, 0);
-    let (mut degraded, mut from_summary, mut newest) = (0, 0, Time::EPOCH);
+    let (mut degraded, mut critical) = (0, 0);
+    let (mut from_summary, mut newest) = (0, Time::EPOCH);
     scratch.down.clear();
     scratch.turned.clear();
     scratch.runs.clear();
@@ -173,6 +179,7 @@ fn tally_one<'a>(
         };
         total += 1;
         degraded += usize::from(voter.degraded);
+        critical += usize::from(voter.degraded && voter.critical);
         if voter.vote != Some(Vote::Down) {
             from_summary += usize::from(!voter.renewed);
             continue;
@@ -201,6 +208,7 @@ fn tally_one<'a>(
     region.in_window = region.is_down() && majority(in_window);
     region.repeated = region.is_down() && majority(repeated);
     region.degraded = majority(degraded);
+    region.critical = majority(critical);
     region.newest = newest;
     if region.is_down() {
         region.down_since = nth(&mut scratch.down, total / 2);

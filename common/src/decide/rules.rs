@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::certificate::ExpiryWarnings;
+use crate::monitor::http::DegradedLatency;
 use crate::monitor::{Meaning, MonitorSpec, Severity};
 use crate::quorum::{Policy, Quorum};
 
@@ -29,6 +31,9 @@ pub(super) struct Rules {
     /// `None` where regional incidents are off, and where one region is a quorum by itself.
     pub(super) regional_after: Option<Duration>,
     pub(super) severity: Severity,
+    pub(super) degraded_latency: Option<DegradedLatency>,
+    /// `None` where no certificate is looked at.
+    pub(super) expiry_warnings: Option<ExpiryWarnings>,
 }
 
 impl Rules {
@@ -45,6 +50,8 @@ impl Rules {
             successes: spec.successes.get().into(),
             regional_after: spec.has_regional_incidents().then_some(spec.regional_after),
             severity: spec.severity,
+            degraded_latency: spec.kind.degraded_latency(),
+            expiry_warnings: spec.kind.expiry_warnings().cloned(),
         }
     }
 

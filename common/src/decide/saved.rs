@@ -31,6 +31,10 @@ impl MonitorState {
             self.activity = Activity::Active;
         }
         self.rules = rules;
+        for voter in &mut self.voters {
+            // Other thresholds may be reached already.
+            voter.certificate_due = Time::EPOCH;
+        }
         self.facts = facts_of(monitor);
         self.assign(&monitor.spec.regions, now);
         self.close_if_reassigned(now, effects);

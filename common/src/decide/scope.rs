@@ -29,7 +29,7 @@ use crate::incident::{
 use crate::time::Time;
 
 /// How long a global incident must be refuted before it narrows.
-pub(super) const NARROW_AFTER: Duration = Duration::from_secs(60);
+pub(crate) const NARROW_AFTER: Duration = Duration::from_secs(60);
 
 impl MonitorState {
     /// Takes one step of the table; `false` when none is possible. A step may make another
@@ -140,9 +140,21 @@ impl MonitorState {
         if !self.rules.quorum.is_met(self.count.deciding) {
             return false;
         }
-        self.rescope(Scope::Global, now, effects);
+        let since = self.quorum_down_since(now);
+        self.rescope(Scope::Global, since, now, effects);
         self.end_rounds(now);
         true
+    }
+
+    /// When so many regions were down that the open incident widens: the last of them made it so,
+    /// since one alone may have failed for days.
+    fn quorum_down_since(&self, now: Time) -> Time {
+        let confirmed = self.places(|region| region.confirmed).into_iter();
+        let began = confirmed.filter_map(|place| dating(self.down_streaks(&[place], now)));
+        let mut began: Vec<Time> = began.map(|streak| streak.run_started).collect();
+        began.sort_unstable();
+        let last = usize::from(self.rules.quorum.required()).saturating_sub(1);
+        began.get(last).copied().unwrap_or(now).min(now)
     }
 
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
@@ -177,7 +189,7 @@ impl MonitorState {
         if let Some(incident) = &mut self.durable.incidents.open {
             incident.named = named;
         }
-        self.rescope(Scope::Regional, now, effects);
+        self.rescope(Scope::Regional, since, now, effects);
         true
     }
 
@@ -251,8 +263,9 @@ impl MonitorState {
         effects.push(Effect::Transition(changed));
     }
 
-    /// Moves the incident to another scope. Widening voids the acknowledgement.
-    fn rescope(&mut self, scope: Scope, now: Time, effects: &mut Vec<Effect>) {
+    /// Moves the incident to another scope, the condition for which began at `since`. Widening voids
+    /// the acknowledgement.
+    fn rescope(&mut self, scope: Scope, since: Time, now: Time, effects: &mut Vec<Effect>) {
         let (kind, decided) = match scope {
             Scope::Global | Scope::System => (TransitionKind::Widened, Decided::Widened),
             Scope::Regional => (TransitionKind::Narrowed, Decided::Narrowed),
@@ -269,7 +282,7 @@ impl MonitorState {
                 incident.acknowledged_by = None;
             }
         }
-        if let Some(changed) = incidents.transition(kind, Author::default(), evidence, now) {
+        if let Some(changed) = incidents.rescoped(kind, since, evidence, now) {
             self.transition(changed, effects);
         }
     }

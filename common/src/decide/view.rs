@@ -81,6 +81,8 @@ pub struct View {
     pub failing_since: Option<Time>,
     /// Every assigned region, sorted.
     pub regions: Vec<RegionView>,
+    /// When the certificate of its target ends; of several the first.
+    pub certificate_expires_at: Option<Time>,
 }
 
 /// How a region stands on a monitor.
@@ -127,6 +129,7 @@ impl MonitorState {
                 .map(|incident| incident.id),
             failing_since: self.failing_since,
             regions: places.map(|place| self.region_view(place, now)).collect(),
+            certificate_expires_at: self.certificate_expires_at(),
         }
     }
 
@@ -179,8 +182,26 @@ impl MonitorState {
                 clock(since),
                 self.names(RegionState::is_down, ", "),
             ),
+            None if self.status == Status::Degraded => self
+                .newest_degraded()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
             None => String::new(),
         }
+    }
+
+    /// What the newest answer that was too slow says of it.
+    pub(super) fn newest_degraded(&self) -> Option<&Reason> {
+        let streaks = self.voters.iter().filter_map(|one| one.streak.as_ref());
+        let slow = streaks.filter(|one| one.kind == OutcomeKind::Degraded);
+        slow.max_by_key(|one| one.started)?.reason.as_ref()
+    }
+
+    fn certificate_expires_at(&self) -> Option<Time> {
+        let assigned = self.voters.iter().filter(|one| one.assigned);
+        assigned
+            .filter_map(|one| Some(one.certificate?.not_after))
+            .min()
     }
 }
 

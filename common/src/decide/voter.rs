@@ -12,6 +12,7 @@
 use std::time::Duration;
 
 use super::rules::Rules;
+use crate::certificate::Validity;
 use crate::id::AgentId;
 use crate::name::Region;
 use crate::outcome::{Outcome, OutcomeKind, Reason};
@@ -67,6 +68,12 @@ pub(super) struct Voter {
     pub(super) renewed: bool,
     /// Whether the agent sees the target degraded: twice in a row, and left likewise.
     pub(super) degraded: bool,
+    /// Whether its last two answers were slower than the second threshold.
+    pub(super) critical: bool,
+    was_critical: bool,
+    /// The certificate that it saw last, and when that reaches the next threshold.
+    pub(super) certificate: Option<Validity>,
+    pub(super) certificate_due: Time,
     contrary: bool,
     /// Why its newest result was inconclusive, if it was.
     pub(super) inconclusive: Option<Reason>,
@@ -88,6 +95,10 @@ impl Voter {
             turned_down: None,
             renewed: false,
             degraded: false,
+            critical: false,
+            was_critical: false,
+            certificate: None,
+            certificate_due: Time::EPOCH,
             contrary: false,
             inconclusive: None,
             replaces: None,
@@ -244,6 +255,15 @@ impl Voter {
         self.lost = self.lost.map(|at| at.moved(by_millis));
         self.down_since = self.down_since.moved(by_millis);
         self.turned_down = self.turned_down.map(|at| at.moved(by_millis));
+    }
+
+    /// Whether an answer was so slow that it is as bad as an outage.
+    pub(super) fn note_critical(&mut self, outcome: &Outcome, took: Duration, rules: &Rules) {
+        let limit = rules.degraded_latency.and_then(|limits| limits.critical);
+        let is_degraded = outcome.kind() == OutcomeKind::Degraded;
+        let is_critical = is_degraded && limit.is_some_and(|limit| took > limit);
+        self.critical = is_critical && self.was_critical;
+        self.was_critical = is_critical;
     }
 
     fn note_degraded(&mut self, seen: bool) {

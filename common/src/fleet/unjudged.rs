@@ -267,6 +267,7 @@ mod tests {
             incident: None,
             failing_since: None,
             regions,
+            certificate_expires_at: None,
         }
     }
 

@@ -16,8 +16,8 @@ pub enum Input<'a> {
     Saved(&'a Heartbeat),
     /// The heartbeat is being removed; closes what is open.
     Removed,
-    /// For a while pings could not be heard.
-    Deaf(Spell),
+    /// For a while no ping could come in.
+    Downtime(Downtime),
     /// The wall clock was set back by so much: periods wait no longer for it.
     SetBack(Duration),
     /// The person of this name does something to the open incident.
@@ -27,19 +27,19 @@ pub enum Input<'a> {
     Tick,
 }
 
-/// A span of our own downtime, by the wall clock: no ping could be heard in it.
+/// A span of our own downtime, by the wall clock: no ping could come in.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Spell {
-    /// When we were last known to listen.
+pub struct Downtime {
+    /// When one could last.
     pub from: Time,
-    /// When we listened again.
+    /// When one could again.
     pub to: Time,
     /// How much of it did not pass by the monotonic clock: the wall clock was set forward, or the
     /// machine slept.
     pub stepped: Duration,
 }
 
-impl Spell {
+impl Downtime {
     /// How long it was.
     #[must_use]
     pub fn length(&self) -> Duration {
@@ -95,10 +95,10 @@ pub struct Durable {
     /// What the next deadline is counted from: the last sign of life, or when it was made, resumed
     /// or given another schedule. `None`: none is armed yet.
     pub anchor: Option<Time>,
-    /// How far short spells of our own downtime have moved the present deadline.
+    /// How far short downtimes of our own have moved the present deadline.
     pub moved: Duration,
-    /// The newest long spell of our own downtime in the span in which the present ping is due.
-    pub spell: Option<Spell>,
+    /// The newest long downtime of our own in the span in which the present ping is due.
+    pub downtime: Option<Downtime>,
     /// A miss that we may have caused ourselves, until the next sign of life.
     pub unobserved: Option<Unobserved>,
     /// Runs that began and have not ended, oldest first.
@@ -140,13 +140,13 @@ pub struct LastPing {
     pub signal: Signal,
 }
 
-/// A ping that was due while we could not hear.
+/// A ping that was due during our own downtime.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Unobserved {
     /// When it was expected.
     pub due: Time,
-    /// When we could not hear.
-    pub spell: Spell,
+    /// The downtime.
+    pub downtime: Downtime,
 }
 
 /// A run that began and has not ended.
@@ -158,10 +158,11 @@ pub struct OpenRun {
     pub n: u64,
     /// When it began.
     pub started: Time,
-    /// How much longer than otherwise it may take: its end may have come while we could not hear.
+    /// How much longer than otherwise it may take: its end may have come during our own downtime.
     pub spared: Duration,
-    /// Whether that was so for long: then an end that was tried again may be lost, too.
-    pub unheard: bool,
+    /// Whether a long downtime of our own was in it: then an end that was tried again may be lost,
+    /// too.
+    pub end_may_be_lost: bool,
     /// Whether it took longer than allowed.
     pub overrun: bool,
     /// Whether an incident spoke for it that is closed since: its taking longer opens no other one.

@@ -7,8 +7,8 @@
 //!
 //! ```text
 //! ping ──► ping log (durable) ──► HeartbeatState::on ──► transition + evidence
-//! time ──► Deadlines ──► Tick ─────────┘                 (as of any monitor)
-//! own downtime ──► Listening ──► Spell ┘
+//! time ──► Deadlines ──► Tick ─────────┤                 (as of any monitor)
+//! clocks ──► Availability ──► Downtime ┘
 //! ```
 //!
 //! What this module does not do: it keeps no tokens, stores nothing, and decides not who is told.
@@ -21,13 +21,13 @@ use crate::monitor::Severity;
 use crate::name::Name;
 use crate::time::Time;
 
+mod availability;
 mod bodies;
 mod deadlines;
 mod draft;
 mod fields;
 mod group;
 mod interface;
-mod listening;
 mod marks;
 mod ping;
 mod report;
@@ -39,16 +39,16 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_MIN};
 pub use bodies::Bodies;
-pub use deadlines::{Deadlines, Due, HEARD_OUT, HELD_MAX, LATE_MAX};
+pub use deadlines::{Deadlines, Due, FIRES_AFTER};
 pub use draft::HeartbeatDraft;
 pub use fields::fields;
 pub use group::PingGroup;
 pub use interface::{
-    Durable, Effect, HeartbeatFacts, Input, KeptBody, LastPing, OpenRun, Spell, StatusSummary,
+    Downtime, Durable, Effect, HeartbeatFacts, Input, KeptBody, LastPing, OpenRun, StatusSummary,
     Unobserved, View,
 };
-pub use listening::{GAP_MAX, Heard, Listening, MARK_EVERY, SET_BACK_MIN};
 pub use marks::{Mark, marks};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, RID_MAX, Signal, failure_message, is_rid};
 pub use report::{Report, Unclear, is_pasted};
@@ -75,10 +75,10 @@ pub const BODIES_TOTAL_MAX: u64 = 1 << 30;
 pub const STORED_A_SECOND: u32 = 100;
 /// Runs of a heartbeat that may be open at once; the oldest is given up as never finished.
 pub const RUNS_MAX: usize = 10;
-/// A spell of our own downtime up to this long moves deadlines; a longer one may excuse a miss.
-pub const SPELL_SHORT_MAX: Duration = Duration::from_secs(30);
-/// Short spells together move a deadline by this at most, or by half of what its ping has time for
-/// where that is more: beyond, a short one counts as a longer one does.
+/// A downtime of our own up to this long moves deadlines; a longer one may excuse a miss.
+pub const DOWNTIME_SHORT_MAX: Duration = Duration::from_secs(30);
+/// Short downtimes together move a deadline by this at most, or by half of what its ping has time
+/// for where that is more: beyond, a short one counts as a longer one does.
 pub const MOVED_MAX: Duration = Duration::from_secs(300);
 /// How long before its due time, at most, a ping settles it.
 pub const EARLY_MAX: Duration = Duration::from_secs(300);

@@ -108,6 +108,9 @@ fn golden_values_of_derived_ids_stand() {
         incident_id(epoch, monitor(), 4)
     );
     let now = Time::from_millis(1_772_359_323_004);
+    let two_weeks = Duration::from_secs(14 * 86_400);
+    let warning = warning_id(epoch, monitor(), "certificate", now, two_weeks);
+    assert_eq!(warning.to_string(), GOLDEN_WARNING);
     assert_eq!(nonce(monitor(), now, 5), GOLDEN_NONCE);
 }
 
@@ -164,6 +167,7 @@ const EPOCH: Epoch = Epoch::from_bytes([7; 16]);
 const GOLDEN_H: u64 = 0xd68d_4a12_a167_49cf;
 const GOLDEN_ITEM: u64 = 0xe2a4_3692_9680_39a8;
 const GOLDEN_AGENT: &str = "c81bfddf-57c6-8289-bfec-a4e2e0ba8336";
+const GOLDEN_WARNING: &str = "b017753b-7085-8f44-b2c0-970afa922f9e";
 const GOLDEN_INCIDENT: &str = "caa7562b-92ca-88f9-96b2-a0ae3fb2ed21";
 const GOLDEN_NONCE: u64 = 0xaaf0_2fd8_6292_baa3;
 const GOLDEN_NOTICE: &str = "msg_5658e321713b10015b5048079873c891";

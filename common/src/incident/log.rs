@@ -94,6 +94,21 @@ impl IncidentLog {
         Some(Box::new(open.clone()))
     }
 
+    /// Adds a transition of the open incident to another scope, the condition for which began at
+    /// `since`.
+    pub fn rescoped(
+        &mut self,
+        kind: TransitionKind,
+        since: Time,
+        evidence: Option<Evidence>,
+        now: Time,
+    ) -> Option<Box<Incident>> {
+        let open = self.open.as_mut()?;
+        open.add(kind, Author::default(), evidence, now);
+        open.transitions.last_mut()?.since = Some(since);
+        Some(Box::new(open.clone()))
+    }
+
     /// Ends the open incident.
     pub fn close(
         &mut self,

@@ -242,6 +242,7 @@ impl Incident {
             by: author.by,
             note: author.note,
             scope: self.scope,
+            since: None,
             evidence,
         });
     }
@@ -326,6 +327,9 @@ pub struct Transition {
     pub note: String,
     /// The scope after it.
     pub scope: Scope,
+    /// When the condition for another scope began, where it widened or narrowed: it is decided later.
+    /// `None` also in incidents that the first version stored.
+    pub since: Option<Time>,
     /// What it was decided on. `None` for system incidents and operator actions that decide nothing.
     pub evidence: Option<Evidence>,
 }

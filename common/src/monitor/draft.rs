@@ -14,6 +14,7 @@ use std::time::Duration;
 use self::bounds::{
     check_count, check_interval, check_size, check_timeout, cut, note_unknown, sorted, whole_millis,
 };
+use super::kind::certificates::ClientCertificate;
 use super::{Kind, KindDraft, MonitorSpec};
 use crate::address::AddressPolicy;
 use crate::id::ChannelId;
@@ -82,7 +83,12 @@ pub struct Known<'a> {
     pub channels: Option<&'a BTreeMap<Name, ChannelId>>,
     /// What agents may reach; a URL that names a denied address is refused at once.
     pub addresses: Option<&'a AddressPolicy>,
+    /// Says what is wrong with a certificate and the key that is given for it.
+    pub client_certificates: Option<CheckClientCertificate>,
 }
+
+/// Says what is wrong with a certificate and its key, in one line that shows nothing of either.
+pub type CheckClientCertificate = fn(&ClientCertificate) -> Result<(), String>;
 
 impl MonitorDraft {
     /// Makes a specification, or says everything that is wrong.
@@ -131,13 +137,27 @@ impl MonitorDraft {
             problems.add(
                 "http",
                 "a monitor needs a kind",
-                "say what to check: --http URL",
+                "say what to check, such as --http URL or --tcp HOST:PORT",
             );
             return None;
         };
-        kind.check(known.addresses)
-            .map_err(|below| problems.extend_below(kind.as_str(), below))
-            .ok()
+        let checked = kind.check(known.addresses);
+        let checked = checked.map_err(|below| problems.extend_below(kind.as_str(), below));
+        let checked = checked.ok()?;
+        let client = checked
+            .own_certificates()
+            .and_then(|own| own.client.as_ref());
+        if let Some((check, client)) = known.client_certificates.zip(client)
+            && let Err(wrong) = check(client)
+        {
+            let field = format!("{}.client_key", kind.as_str());
+            problems.add(
+                field,
+                wrong,
+                "give the certificate and the key that were made together",
+            );
+        }
+        Some(checked)
     }
 
     fn check_regions(&self, known: &Known<'_>, problems: &mut Problems) -> Vec<Region> {

@@ -10,21 +10,58 @@ use std::ops::Deref;
 
 use super::meaning::MeaningBytes;
 use crate::address::AddressPolicy;
+use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::problem::Problems;
 
+pub(super) mod address;
+pub(super) mod certificates;
+pub mod dns;
+pub(super) mod escaped;
+pub(super) mod grpc;
 pub mod http;
+pub mod options;
+pub mod ping;
+pub(super) mod tcp;
+pub(super) mod tls;
 
-use http::{HttpDraft, HttpSpec};
+use address::HostPort;
+use certificates::{OwnCertificates, OwnCertificatesDraft};
+use dns::{DnsDraft, DnsSpec};
+use grpc::{GrpcDraft, GrpcSpec};
+use http::{DegradedLatency, HttpDraft, HttpSpec};
+use options::OptionsDraft;
+use ping::{PingDraft, PingSpec};
+use tcp::{TcpDraft, TcpSpec};
+use tls::{TlsDraft, TlsSpec};
 
 /// What the agents of this version can do.
-pub const CAPABILITIES: &[&str] = &["http", http::CONNECT_TO];
+pub const CAPABILITIES: &[&str] = &[
+    "http",
+    http::CONNECT_TO,
+    http::OWN_CERTIFICATES,
+    "tcp",
+    "tls",
+    ping::CAPABILITY,
+    "dns",
+    "grpc",
+];
 
 /// What is done to check a monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Kind {
     /// An HTTP or HTTPS request with assertions on the answer.
     Http(Box<HttpSpec>),
+    /// A connection, or a text that a server answers.
+    Tcp(Box<TcpSpec>),
+    /// A TLS handshake.
+    Tls(Box<TlsSpec>),
+    /// Echo requests to a host.
+    Ping(Box<PingSpec>),
+    /// A question to a name server.
+    Dns(Box<DnsSpec>),
+    /// A question by gRPC's health checking protocol.
+    Grpc(Box<GrpcSpec>),
 }
 
 /// A kind of check as users give it, before anything was checked.
@@ -32,6 +69,16 @@ pub enum Kind {
 pub enum KindDraft {
     /// The kind `http`.
     Http(Box<HttpDraft>),
+    /// The kind `tcp`.
+    Tcp(Box<TcpDraft>),
+    /// The kind `tls`.
+    Tls(Box<TlsDraft>),
+    /// The kind `ping`.
+    Ping(Box<PingDraft>),
+    /// The kind `dns`.
+    Dns(Box<DnsDraft>),
+    /// The kind `grpc`.
+    Grpc(Box<GrpcDraft>),
 }
 
 /// What every kind of check says of itself.
@@ -51,7 +98,17 @@ pub trait Check {
     /// The capabilities that an agent needs for it, without those of the first version.
     fn needs(&self) -> Vec<&'static str>;
 
-    /// Writes what it asks and demands. Tags from 16 on are the kind's own.
+    /// From which latency on an answer is Degraded.
+    fn degraded_latency(&self) -> Option<DegradedLatency>;
+
+    /// How long before the end of a certificate that it takes people are warned; `None`: never.
+    fn expiry_warnings(&self) -> Option<&ExpiryWarnings>;
+
+    /// The certificates that it brings along; `None` where it never speaks TLS.
+    fn own_certificates(&self) -> Option<&OwnCertificates>;
+
+    /// Writes what it asks and demands. Tags from 16 on are the kind's own, those from 100 on of the options that
+    /// kinds share. What is not set adds nothing.
     fn meaning(&self, bytes: &mut MeaningBytes);
 
     /// Its fields by the names that users write, secrets marked as such.
@@ -64,6 +121,11 @@ impl Deref for Kind {
     fn deref(&self) -> &Self::Target {
         match self {
             Self::Http(http) => &**http,
+            Self::Tcp(tcp) => &**tcp,
+            Self::Tls(tls) => &**tls,
+            Self::Ping(ping) => &**ping,
+            Self::Dns(dns) => &**dns,
+            Self::Grpc(grpc) => &**grpc,
         }
     }
 }
@@ -74,6 +136,7 @@ impl Kind {
     pub fn http(&self) -> Option<&HttpSpec> {
         match self {
             Self::Http(http) => Some(http),
+            Self::Tcp(_) | Self::Tls(_) | Self::Ping(_) | Self::Dns(_) | Self::Grpc(_) => None,
         }
     }
 
@@ -85,12 +148,39 @@ impl Kind {
     }
 }
 
+/// Why a region whose agents lack this capability abstains, and what to do about it.
+#[must_use]
+pub fn lacking(capability: &str) -> String {
+    match capability {
+        ping::CAPABILITY => "the agents of this region may not send pings: allow it by \
+            net.ipv4.ping_group_range or CAP_NET_RAW and restart them; or they are too old: update them"
+            .to_owned(),
+        _ => format!("the agents of this region are too old for {capability}; update them"),
+    }
+}
+
 impl KindDraft {
     /// The kind's word: its fields are named below it.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Http(_) => "http",
+            Self::Tcp(_) => "tcp",
+            Self::Tls(_) => "tls",
+            Self::Ping(_) => "ping",
+            Self::Dns(_) => "dns",
+            Self::Grpc(_) => "grpc",
+        }
+    }
+
+    /// The certificates that it brings along; `None` where it never speaks TLS.
+    pub fn own_certificates(&mut self) -> Option<&mut OwnCertificatesDraft> {
+        match self {
+            Self::Http(http) => Some(&mut http.own),
+            Self::Tcp(tcp) => Some(&mut tcp.options.own),
+            Self::Tls(tls) => Some(&mut tls.options.own),
+            Self::Grpc(grpc) => Some(&mut grpc.options.own),
+            Self::Ping(_) | Self::Dns(_) => None,
         }
     }
 
@@ -101,14 +191,38 @@ impl KindDraft {
     pub fn check(&self, addresses: Option<&AddressPolicy>) -> Result<Kind, Problems> {
         match self {
             Self::Http(http) => http.check(addresses).map(|http| Kind::Http(Box::new(http))),
+            Self::Tcp(tcp) => tcp.check(addresses).map(|tcp| Kind::Tcp(Box::new(tcp))),
+            Self::Tls(tls) => tls.check(addresses).map(|tls| Kind::Tls(Box::new(tls))),
+            Self::Ping(ping) => ping.check(addresses).map(|ping| Kind::Ping(Box::new(ping))),
+            Self::Dns(dns) => dns.check(addresses).map(|dns| Kind::Dns(Box::new(dns))),
+            Self::Grpc(grpc) => grpc.check(addresses).map(|grpc| Kind::Grpc(Box::new(grpc))),
         }
     }
 }
 
-impl From<HttpDraft> for KindDraft {
-    fn from(draft: HttpDraft) -> Self {
-        Self::Http(Box::new(draft))
-    }
+macro_rules! drafts {
+    ($($case:ident: $draft:ty),*) => {$(
+        impl From<$draft> for KindDraft {
+            fn from(draft: $draft) -> Self {
+                Self::$case(Box::new(draft))
+            }
+        }
+    )*};
+}
+
+drafts!(
+    Http: HttpDraft, Tcp: TcpDraft, Tls: TlsDraft, Ping: PingDraft, Dns: DnsDraft, Grpc: GrpcDraft
+);
+
+/// The `address` of a draft. With a backend named, nobody connects to the host itself.
+fn address_of(
+    given: Option<&str>,
+    options: &OptionsDraft,
+    policy: Option<&AddressPolicy>,
+    problems: &mut Problems,
+) -> Option<HostPort> {
+    let policy = policy.filter(|_| !options.names_backend());
+    HostPort::check(given, policy, problems)
 }
 
 #[cfg(test)]
@@ -123,5 +237,40 @@ mod tests {
         http.connect_to = Some("192.0.2.1".parse().unwrap());
         assert_eq!(kind(&http).lacks(&["http"]), Some("http.connect_to"));
         assert_eq!(kind(&http).lacks(CAPABILITIES), None);
+    }
+
+    #[test]
+    fn every_kind_but_the_first_needs_an_agent_that_names_it() {
+        let address = || Some("db.example:5432".to_owned());
+        let tcp = TcpDraft {
+            address: address(),
+            ..TcpDraft::default()
+        };
+        let tls = TlsDraft {
+            address: address(),
+            ..TlsDraft::default()
+        };
+        let grpc = GrpcDraft {
+            address: address(),
+            ..GrpcDraft::default()
+        };
+        let ping = PingDraft {
+            host: Some("db.example".to_owned()),
+            ..PingDraft::default()
+        };
+        let dns = DnsDraft {
+            name: Some("db.example".to_owned()),
+            ..DnsDraft::default()
+        };
+        let all: [KindDraft; 5] = [tcp.into(), tls.into(), ping.into(), dns.into(), grpc.into()];
+        for draft in all {
+            let kind = draft.check(None).unwrap();
+            assert_eq!(
+                kind.lacks(&["http", "http.connect_to"]),
+                Some(kind.as_str())
+            );
+            assert_eq!(kind.lacks(CAPABILITIES), None);
+            assert_eq!(kind.as_str(), draft.as_str());
+        }
     }
 }

@@ -7,6 +7,8 @@
 
 use std::time::Duration;
 
+use sha2::{Digest as _, Sha256};
+
 use super::MonitorSpec;
 use crate::identity;
 
@@ -55,6 +57,11 @@ impl MeaningBytes {
         self.bytes.push(tag);
         self.bytes.extend_from_slice(&length.to_be_bytes());
         self.bytes.extend_from_slice(value);
+    }
+
+    /// The digest of a value that is too long to stand here itself.
+    pub(super) fn digest(&mut self, tag: u8, value: &[u8]) {
+        self.put(tag, &Sha256::digest(value));
     }
 
     pub(super) fn text(&mut self, tag: u8, value: &str) {

@@ -12,8 +12,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::incident::{Evidence, Incident, Standing, Subject, Transition, TransitionKind};
+use crate::incident::{
+    Evidence, Incident, MonitorFacts, Standing, Subject, Transition, TransitionKind,
+};
+use crate::outcome::Reason;
 use crate::time::Time;
+use crate::warning::{Warning, WarningAbout};
 
 mod heartbeat;
 
@@ -52,6 +56,9 @@ pub struct Data {
     /// The cause within Vigilmon, present in `system.*` alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system: Option<SystemPart>,
+    /// What is no outage yet, present in `monitor.*` alone; `incident` is `null` then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<WarningPart>,
 }
 
 /// An incident within an event.
@@ -153,6 +160,32 @@ pub struct SystemPart {
     pub affected: Vec<String>,
 }
 
+/// A warning within an event.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub struct WarningPart {
+    /// The same in all events of one warning.
+    pub id: String,
+    /// How bad it is.
+    pub severity: String,
+    /// What was seen.
+    pub reason: ReasonPart,
+    /// Answers are slower than this; of `monitor.degraded` alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub threshold_ms: Option<u64>,
+    /// For how long they were; of `monitor.degraded_cleared` alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duration_seconds: Option<Seconds>,
+    /// So many days before the certificate's end the warning was due; of
+    /// `monitor.certificate_expiring` alone, as the next one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub threshold_days: Option<f64>,
+    /// When the certificate ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_at: Option<Time>,
+    /// The monitor's page.
+    pub url: String,
+}
+
 /// A span as JSON says it: seconds, with milliseconds only where there are any.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq)]
 #[serde(from = "f64")]
@@ -235,6 +268,49 @@ impl Body {
         Self::of_incident(event, incident, public_url)
     }
 
+    /// The event of a warning.
+    #[must_use]
+    pub fn of_warning(warning: &Warning, public_url: &str) -> Self {
+        let mut part = WarningPart {
+            id: warning.id.to_string(),
+            severity: warning.severity.to_string(),
+            reason: reason_part(&warning.reason),
+            threshold_ms: None,
+            duration_seconds: None,
+            threshold_days: None,
+            expires_at: None,
+            url: format!(
+                "{}/monitors/{}",
+                public_url.trim_end_matches('/'),
+                warning.monitor.id
+            ),
+        };
+        match warning.about {
+            WarningAbout::Degraded { threshold } => {
+                part.threshold_ms = u64::try_from(threshold.as_millis()).ok();
+            }
+            WarningAbout::DegradedCleared { lasted } => {
+                part.duration_seconds = Some(Seconds(lasted))
+            }
+            WarningAbout::CertificateExpiring {
+                expires_at,
+                threshold,
+            } => {
+                part.threshold_days = Some(threshold.as_secs_f64() / 86_400.0);
+                part.expires_at = Some(expires_at);
+            }
+        }
+        Self {
+            event: warning.about.event_type().to_owned(),
+            timestamp: warning.at,
+            data: Data {
+                monitor: Some(monitor_part(&warning.monitor)),
+                warning: Some(part),
+                ..Data::default()
+            },
+        }
+    }
+
     /// The event of a `channel test`.
     #[must_use]
     pub fn of_test(now: Time) -> Self {
@@ -280,15 +356,30 @@ fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data 
         incident: Some(incident_part(incident, public_url)),
         transition: Some(transition_part(transition)),
         monitor,
-        reason: Some(ReasonPart {
-            code: incident.reason.code.to_string(),
-            text: incident.reason.text.clone(),
-            status_code: incident.reason.status_code,
-        }),
+        reason: Some(reason_part(&incident.reason)),
         regions,
         heartbeat: heartbeat.map(HeartbeatPart::of),
         step: None,
         system,
+        warning: None,
+    }
+}
+
+fn reason_part(reason: &Reason) -> ReasonPart {
+    ReasonPart {
+        code: reason.code.to_string(),
+        text: reason.text.clone(),
+        status_code: reason.status_code,
+    }
+}
+
+fn monitor_part(facts: &MonitorFacts) -> MonitorPart {
+    MonitorPart {
+        id: facts.id.to_string(),
+        name: facts.name.clone(),
+        kind: facts.kind.clone(),
+        target: Some(facts.target.clone()).filter(|target| !target.is_empty()),
+        labels: facts.labels.clone(),
     }
 }
 
@@ -324,16 +415,7 @@ fn transition_part(transition: &Transition) -> TransitionPart {
 
 fn subject(subject: &Subject) -> (Option<MonitorPart>, Option<SystemPart>) {
     match subject {
-        Subject::Monitor(facts) => {
-            let monitor = MonitorPart {
-                id: facts.id.to_string(),
-                name: facts.name.clone(),
-                kind: facts.kind.clone(),
-                target: Some(facts.target.clone()).filter(|target| !target.is_empty()),
-                labels: facts.labels.clone(),
-            };
-            (Some(monitor), None)
-        }
+        Subject::Monitor(facts) => (Some(monitor_part(facts)), None),
         Subject::System(facts) => {
             let system = SystemPart {
                 about: facts.about.clone(),

@@ -144,10 +144,23 @@ pub mod event {
     pub const UPDATED: &str = "updated";
     /// It ended.
     pub const RESOLVED: &str = "resolved";
+    /// A monitor's answers are slow, and no longer.
+    pub const DEGRADED: &str = "degraded";
+    /// A certificate ends soon.
+    pub const CERTIFICATE_EXPIRING: &str = "certificate_expiring";
     /// Vigilmon's own incidents; sent by routes that name it.
     pub const SYSTEM: &str = "system";
     /// Every word that this version knows.
-    pub const ALL: [&str; 4] = [OPENED, UPDATED, RESOLVED, SYSTEM];
+    pub const ALL: [&str; 6] = [
+        OPENED,
+        UPDATED,
+        RESOLVED,
+        DEGRADED,
+        CERTIFICATE_EXPIRING,
+        SYSTEM,
+    ];
+    /// Those of a monitor's incidents.
+    pub const OF_INCIDENTS: [&str; 3] = [OPENED, UPDATED, RESOLVED];
 }
 
 /// Refuses a fallback that leads back to its own channel. A copy makes one hop, but two channels

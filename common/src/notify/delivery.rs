@@ -36,6 +36,7 @@ use std::time::Duration;
 use crate::id::ChannelId;
 use crate::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
 use crate::time::Time;
+use crate::warning;
 
 mod answer;
 mod apart;
@@ -460,7 +461,7 @@ fn untried(row: &Row, key: String, step: &mut Step<'_>) -> Row {
 
 /// Whether a row is the last that its channel hears of its subject.
 fn is_end(row: &Row) -> bool {
-    row.event.ends_with(".resolved")
+    row.event.ends_with(".resolved") || warning::is_last(&row.event)
 }
 
 /// When a row wants its next attempt.

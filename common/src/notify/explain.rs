@@ -21,6 +21,8 @@ pub struct Explanation {
     pub scope: Scope,
     /// The severity that its incidents have.
     pub severity: Severity,
+    /// Of warnings their word in a route's `event` list; `None`: incidents.
+    pub warning: Option<&'static str>,
     /// Who hears of them: at once first, then by steps, the earliest first.
     pub heard: Vec<Heard>,
     /// The routes that do not take them, by name.
@@ -86,9 +88,36 @@ pub fn explain(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
         severity,
         scope,
         about,
+        warning: None,
     });
     let of = |case| of_case(&case, &monitor.spec.notify, routing);
     cases.map(of).collect()
+}
+
+/// Explains the warnings that a monitor may give: of slow answers where it has a threshold for them, and of its
+/// certificate.
+#[must_use]
+pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
+    let spec = &monitor.spec;
+    let slow = spec.kind.degraded_latency().map(|_| event::DEGRADED);
+    // Without TLS a redirect may still lead to a certificate; that is not known here.
+    let http = spec.kind.http();
+    let is_plain = http.is_some_and(|http| http.url.scheme() == "http");
+    let expiring = spec.kind.expiry_warnings().filter(|_| !is_plain);
+    let expiring = expiring.map(|_| event::CERTIFICATE_EXPIRING);
+    let of = |word| Case {
+        severity: spec.severity.lower(),
+        scope: Scope::Global,
+        about: About::Monitor {
+            name: spec.name.as_str(),
+            labels: &spec.labels,
+        },
+        warning: Some(word),
+    };
+    let cases = slow.into_iter().chain(expiring).map(of);
+    cases
+        .map(|case| of_case(&case, &spec.notify, routing))
+        .collect()
 }
 
 /// Explains a heartbeat's incidents: all of them are global.
@@ -102,13 +131,16 @@ pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explan
             name: spec.name.as_str(),
             labels: &spec.labels,
         },
+        warning: None,
     };
     vec![of_case(&case, &spec.notify, routing)]
 }
 
 fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
     let mut heard = at_once(case, notify, routing);
-    heard.extend(later(case, &heard, routing));
+    if case.warning.is_none() {
+        heard.extend(later(case, &heard, routing));
+    }
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let passed = routes.into_iter().filter_map(|route| {
@@ -124,6 +156,7 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     Explanation {
         scope: case.scope,
         severity: case.severity,
+        warning: case.warning,
         passed: passed.collect(),
         heard,
     }
@@ -183,7 +216,14 @@ fn tells_beginning(events: &[String]) -> bool {
 
 fn because(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> Because {
     let (matcher, text) = match mismatch {
-        Mismatch::Event => ("event", "it takes system incidents alone".to_owned()),
+        Mismatch::Event => {
+            let is_system = route.events.iter().all(|word| word == event::SYSTEM);
+            let text = match is_system {
+                true => "it takes system incidents alone".to_owned(),
+                false => format!("it takes {} alone", list(&route.events)),
+            };
+            ("event", text)
+        }
         Mismatch::Scope => {
             let wanted = match route.scopes.as_slice() {
                 [] => Scope::Global.to_string(),

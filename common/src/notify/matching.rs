@@ -6,7 +6,7 @@
 //!
 //! # The rules
 //! - An absent matcher takes all, an absent scope only global incidents, an absent event list
-//!   everything but system incidents.
+//!   everything but system incidents. Warnings count as global.
 //! - System incidents go by routes that name `system`; without such a route to every channel.
 //! - While a project has no route and the monitor no `notify`, every channel gets everything of
 //!   scope global. A monitor's own `notify` adds channels for scope global.
@@ -30,6 +30,8 @@ pub struct Case<'a> {
     pub scope: Scope,
     /// What it is about.
     pub about: About<'a>,
+    /// Of a warning its word in a route's `event` list; `None`: an incident.
+    pub warning: Option<&'static str>,
 }
 
 /// What a case is about.
@@ -61,6 +63,7 @@ impl<'a> Case<'a> {
             severity: incident.severity,
             scope: incident.scope,
             about,
+            warning: None,
         }
     }
 }
@@ -68,7 +71,7 @@ impl<'a> Case<'a> {
 /// What keeps a route from a case.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mismatch<'a> {
-    /// It asks for other events: for `system` alone, or not for `system`.
+    /// It asks for other events.
     Event,
     /// It asks for other scopes.
     Scope,
@@ -120,13 +123,16 @@ pub struct StepPick<'a> {
 pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
     let mut found = Vec::new();
     let names_system = route.events.iter().any(|e| e == event::SYSTEM);
-    let only_system = names_system && route.events.iter().all(|e| e == event::SYSTEM);
+    let fits = match case.warning {
+        Some(word) => asks_for(&route.events, word),
+        None => event::OF_INCIDENTS
+            .iter()
+            .any(|word| asks_for(&route.events, word)),
+    };
     let (event_fits, scope_fits) = match case.about {
         About::System => (names_system, true),
-        About::Monitor { .. } if route.scopes.is_empty() => {
-            (!only_system, case.scope == Scope::Global)
-        }
-        About::Monitor { .. } => (!only_system, route.scopes.contains(&case.scope)),
+        About::Monitor { .. } if route.scopes.is_empty() => (fits, case.scope == Scope::Global),
+        About::Monitor { .. } => (fits, route.scopes.contains(&case.scope)),
     };
     if !event_fits {
         found.push(Mismatch::Event);

@@ -17,8 +17,10 @@ use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, Tra
 use crate::time::Time;
 
 mod heartbeat;
+mod warning;
 
 use heartbeat::of_heartbeat;
+use warning::of_warning;
 
 pub use super::marker::Marker;
 
@@ -33,6 +35,8 @@ pub struct Message {
     pub facts: Vec<Fact>,
     /// Where more is to be read.
     pub link: Option<String>,
+    /// What the link leads to: `incident`, `monitor`.
+    pub link_to: &'static str,
 }
 
 /// One fact.
@@ -50,8 +54,9 @@ impl Message {
     #[must_use]
     pub fn render(body: &Body, names: &BTreeMap<Region, String>, copy_of: Option<&str>) -> Self {
         let data = &body.data;
-        let mut message = match (&data.incident, &data.transition) {
-            (Some(incident), Some(transition)) => match (&data.system, &data.heartbeat) {
+        let mut message = match (&data.warning, &data.incident, &data.transition) {
+            (Some(warning), _, _) => of_warning(data, warning, body.timestamp),
+            (None, Some(incident), Some(transition)) => match (&data.system, &data.heartbeat) {
                 (Some(system), _) => of_system(system, incident),
                 (None, Some(heartbeat)) => {
                     of_heartbeat(data, heartbeat, incident, transition, body.timestamp)
@@ -68,7 +73,12 @@ impl Message {
         if let Some(channel) = copy_of {
             message.say("Copy", format!("{channel} could not deliver this"));
         }
-        message.link = data.incident.as_ref().map(|incident| incident.url.clone());
+        let incident = data.incident.as_ref().map(|incident| &incident.url);
+        let warning = || data.warning.as_ref().map(|warning| &warning.url);
+        message.link = incident.or_else(warning).cloned();
+        if data.warning.is_some() {
+            message.link_to = "monitor";
+        }
         message
     }
 
@@ -91,6 +101,7 @@ impl Message {
             title,
             facts: Vec::new(),
             link: None,
+            link_to: "incident",
         }
     }
 

@@ -4,8 +4,8 @@
 //! [`matching`] finds; a row freezes the webhook's [`body`], from which a [`message`] to people is
 //! rendered, in the form that its [`service`] takes; [`delivery`] decides when which row is tried,
 //! and what follows from its answer. Who hears of it later when nobody takes it is decided by [`steps`];
-//! [`explain`] says who would hear, and why, and [`unheard`] of what nobody would. Sockets and
-//! stores are the coordinator's.
+//! [`explain`] says who would hear, and why, and [`unheard`] of what nobody would. Who is told of what
+//! is no outage yet is decided by [`warnings`]. Sockets and stores are the coordinator's.
 
 pub mod body;
 pub mod channel;
@@ -25,6 +25,7 @@ pub mod service;
 pub mod slack;
 pub mod steps;
 pub mod unheard;
+pub mod warnings;
 
 #[cfg(test)]
 mod testkit;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::{ChannelId, IncidentId};
+use crate::id::{ChannelId, IncidentId, WarningId};
 use crate::name::Region;
 use crate::time::Time;
 
@@ -105,6 +105,8 @@ impl Row {
 pub enum RowSubject {
     /// An incident's transition.
     Incident(IncidentId),
+    /// A warning.
+    Warning(WarningId),
     /// A `channel test`, told apart by this text.
     Test(String),
 }

@@ -103,7 +103,7 @@ fn payload(message: &Message) -> String {
         "blocks": [heading],
     });
     let mut blocks: Vec<Value> = sections(message).iter().map(section).collect();
-    let link = link.map(|link| format!("<{link}|Open the incident>"));
+    let link = link.map(|link| format!("<{link}|Open the {}>", message.link_to));
     blocks.extend(link.map(|link| section(&Section::Mrkdwn(link))));
     if !blocks.is_empty() {
         body["attachments"] = json!([{

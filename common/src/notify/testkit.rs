@@ -232,6 +232,7 @@ pub(super) fn hostile() -> impl Strategy<Value = Message> {
         text().prop_map(|path| Some(format!("https://mon.example.org/a?b&c={path}"))),
     ];
     (marker, text(), facts, link).prop_map(|(marker, title, facts, link)| Message {
+        link_to: "incident",
         marker,
         title,
         facts: facts

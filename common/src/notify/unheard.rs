@@ -224,6 +224,7 @@ fn is_heard_of(one: &Watched<'_>, routing: &Routing) -> bool {
             name: one.name.as_str(),
             labels: one.labels,
         },
+        warning: None,
     };
     let mut at_once = picks(&case, one.notify, routing).into_iter();
     let is_told = at_once.any(|(channel, picker)| {

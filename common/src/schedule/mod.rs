@@ -7,6 +7,8 @@
 //! - A monitor that is new or resumed, or has a new meaning, is checked at once. Of many together
 //!   the first few are; the others wait for their slots, so that no host gets a burst (`first`).
 //! - A slot that the process slept through is skipped and reported, never replayed in a burst.
+//! - Planned runs start every 5 ms, all that have come due together: late, never early. First
+//!   checks and runs asked for, for which somebody waits, start at their time.
 //! - Waiting for a permit is *lateness*, never latency. A planned run that cannot start within half
 //!   its interval ends as overload, so two planned starts are never closer than that half.
 //! - Runs asked for are outside the slots, go first, and have a share of the concurrency to themselves.

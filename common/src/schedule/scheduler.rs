@@ -21,6 +21,10 @@ pub const ASKS_PER_MONITOR: usize = 2;
 const SLEPT_MIN: Duration = Duration::from_secs(1);
 /// A slot's time that is further than this from the wall clock means that the clock was stepped.
 const STEP_MIN: Duration = Duration::from_secs(1);
+/// Planned runs start at multiples of this, which divides a second: late, never early. Those that are
+/// due in between share the wake-ups of the process (timer coalescing), a good part of what a check
+/// costs. It is not longer, since checks that start together wait for each other while they are timed.
+pub(super) const START_STEP: Duration = Duration::from_millis(5);
 
 /// Decides when which monitor is checked. See the module for the rules.
 #[derive(Debug)]
@@ -175,7 +179,7 @@ impl Scheduler {
         if !entry.first && entry.slot > now.wall && entry.slot.since(now.wall) <= STEP_MIN {
             // The clock was put back a little: the slot has not come yet.
             entry.due = now.monotonic + entry.slot.since(now.wall);
-            self.timers.push(entry.due, what);
+            self.timers.push(round_up(entry.due), what);
             return;
         }
         rename(entry, now, &mut self.load, effects);
@@ -273,7 +277,17 @@ impl Scheduler {
         entry.first = first;
         entry.waiting = false;
         entry.blocked = false;
-        self.timers.push(due, entry.reference(index));
+        // Somebody waits for the first result.
+        let rings = if first { due } else { round_up(due) };
+        self.timers.push(rings, entry.reference(index));
+    }
+}
+
+/// The first multiple of [`START_STEP`] that is not before this time.
+fn round_up(due: Duration) -> Duration {
+    match due.subsec_nanos() % START_STEP.subsec_nanos() {
+        0 => due,
+        over => due + START_STEP - Duration::from_nanos(over.into()),
     }
 }
 

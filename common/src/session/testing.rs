@@ -152,6 +152,7 @@ pub(super) fn result(n: u8, outcome: Outcome, started: Time) -> CheckResult {
         outcome,
         phases: Phases::default(),
         observation: None,
+        certificate: None,
     }
 }
 

@@ -2,8 +2,7 @@
 
 use tonic::{Code, Status};
 use tonic_types::{FieldViolation, StatusExt};
-
-use crate::keys;
+use vigilmon_proto::keys;
 
 /// Exit codes; scripts rely on them.
 pub(crate) mod exit {
@@ -155,6 +154,14 @@ mod tests {
         ];
         assert_eq!(failure.messages, said);
         assert_eq!(failure.remedies, ["say 2xx", ""]);
+    }
+
+    #[test]
+    fn what_a_status_page_shows_is_no_matcher() {
+        let failure = Failure::of_field("monitors", "shows nothing", "");
+        assert_eq!(failure.messages, ["--monitors: shows nothing"]);
+        let failure = Failure::of_field("monitor", "does not exist", "");
+        assert_eq!(failure.messages, ["--monitor: does not exist"]);
     }
 
     #[test]

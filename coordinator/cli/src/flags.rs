@@ -1,21 +1,28 @@
 //! The flags that the tables of keys make, and the messages that they make in turn.
+//!
+//! Kinds share flags: `--max-latency` sets one field of an HTTP check and another one of a TCP check. The flag that is
+//! called as a kind, such as `--tcp`, says which kind is meant; else the message does, and else the first kind counts
+//! that has the flag. One that this kind does not have is an error like others.
 
 use std::any::Any;
 use std::collections::HashMap;
 use std::marker::PhantomData;
+use std::path::Path;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::convert;
+use vigilmon_proto::keys::text::{self as value, Unreadable};
+use vigilmon_proto::keys::{
+    CHANNEL, Case, DISCORD, DNS, EMAIL, Field, Flag, GRPC, HEARTBEAT, HTTP, Key, MATCH, MONITOR,
+    PING, ROUTE, SLACK, STATUS_PAGE, TCP, TLS, Table, ValueType, WEBHOOK, Words,
+};
 use vigilmon_proto::v1;
 
 use crate::context::{self, header_value, secret};
 use crate::failure::{Failure, exit};
-use crate::keys::{
-    CHANNEL, DISCORD, EMAIL, Field, Flag, HEARTBEAT, HTTP, Key, MATCH, MONITOR, ROUTE, SLACK,
-    Table, ValueType, WEBHOOK, Words,
-};
+use crate::{logo, pem};
 
 mod errors;
 
@@ -33,7 +40,8 @@ pub(crate) trait FromFlags: Default + 'static {
 }
 
 impl FromFlags for v1::MonitorSpec {
-    const TABLES: &'static [&'static Table<Self>] = &[&MONITOR, &HTTP];
+    const TABLES: &'static [&'static Table<Self>] =
+        &[&MONITOR, &HTTP, &TCP, &TLS, &PING, &DNS, &GRPC];
     const WITHIN: &'static str = "spec.";
 }
 
@@ -44,6 +52,11 @@ impl FromFlags for v1::HeartbeatSpec {
 
 impl FromFlags for v1::Channel {
     const TABLES: &'static [&'static Table<Self>] = &[&SLACK, &DISCORD, &WEBHOOK, &EMAIL, &CHANNEL];
+    const WITHIN: &'static str = "";
+}
+
+impl FromFlags for v1::StatusPage {
+    const TABLES: &'static [&'static Table<Self>] = &[&STATUS_PAGE];
     const WITHIN: &'static str = "";
 }
 
@@ -108,10 +121,51 @@ impl<M: FromFlags> FromArgMatches for Flags<M> {
     }
 }
 
-/// The keys that have flags.
+/// A kind of a message.
+struct Kind<M: 'static> {
+    name: &'static str,
+    table: &'static Table<M>,
+    case: &'static Case<M>,
+}
+
+/// All kinds of a message, in the order in which they are offered.
+fn kinds<M: FromFlags>() -> impl Iterator<Item = Kind<M>> {
+    let keys = M::TABLES.iter().flat_map(|table| table.keys);
+    keys.filter_map(|key| match &key.value {
+        ValueType::Kind(table, case) => Some(Kind {
+            name: key.name,
+            table,
+            case,
+        }),
+        _ => None,
+    })
+}
+
+impl<M> Kind<M> {
+    /// The key that a flag sets in this kind.
+    fn key(&self, id: &str) -> Option<&'static Key<M>> {
+        let has = |key: &&Key<M>| key.flag.as_ref().is_some_and(|flag| flag.id() == id);
+        self.table.keys.iter().find(has)
+    }
+
+    /// Whether this flag chooses it.
+    fn is_chosen_by(&self, id: &str) -> bool {
+        self.name == id && self.key(id).is_some()
+    }
+}
+
+/// The keys that have flags, each flag once: those that choose a kind, then the others.
 fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag)> {
     let keys = M::TABLES.iter().flat_map(|table| table.keys);
-    keys.filter_map(|key| Some((key, key.flag.as_ref()?)))
+    let all = keys.filter_map(|key| Some((key, key.flag.as_ref()?)));
+    let mut once: Vec<(&Key<M>, &Flag)> = Vec::new();
+    for (key, flag) in all {
+        if once.iter().all(|(_, known)| known.id() != flag.id()) {
+            once.push((key, flag));
+        }
+    }
+    once.sort_by_key(|(_, flag)| !kinds::<M>().any(|kind| kind.is_chosen_by(flag.id())));
+    once.into_iter()
 }
 
 fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
@@ -120,6 +174,8 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         .value_name(flag.value_name())
         .help(flag.help);
     match &key.value {
+        // PEM may be pasted: it begins with `-`, and what clap takes for a wrong flag it prints.
+        ValueType::Certificates(_) | ValueType::PrivateKey(_) => arg.allow_hyphen_values(true),
         ValueType::Duration(_) => arg.value_parser(duration::parse),
         ValueType::Durations(_) => arg
             .value_parser(duration::parse)
@@ -145,6 +201,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         | ValueType::Steps(_) => arg.action(ArgAction::Append),
         ValueType::Name
         | ValueType::Text(_)
+        | ValueType::Image(_)
         | ValueType::Body(_)
         | ValueType::TimeZone(_)
         | ValueType::Secret(_)
@@ -156,10 +213,23 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
     }
 }
 
+/// An empty message of this kind, by its name; `None` where this version does not know it.
+pub(crate) fn of_kind<M: FromFlags>(name: &str) -> Option<M> {
+    let kind = kinds::<M>().find(|kind| kind.name == name)?;
+    let mut message = M::default();
+    (kind.case.choose)(&mut message);
+    Some(message)
+}
+
 impl<M: FromFlags> Flags<M> {
     /// Whether this flag was given.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.matches.contains_id(id)
+    }
+
+    /// What was given to this flag, which takes a text.
+    pub(crate) fn text(&self, id: &str) -> Option<&str> {
+        self.matches.get_one::<String>(id).map(String::as_str)
     }
 
     /// As if this flag, which takes a text, had not been given.
@@ -172,15 +242,50 @@ impl<M: FromFlags> Flags<M> {
         }
     }
 
+    /// The flag that says what kind is meant, if one was given.
+    pub(crate) fn kind(&self) -> Option<&'static Flag> {
+        let mut given = flags::<M>().filter(|(_, flag)| self.has(flag.id()));
+        let chooses = |id: &str| kinds::<M>().any(|kind| kind.is_chosen_by(id));
+        given.find_map(|(_, flag)| chooses(flag.id()).then_some(flag))
+    }
+
+    /// Whether something was given that sets a field of a kind.
+    pub(crate) fn is_about_a_kind(&self) -> bool {
+        let mut given = flags::<M>().filter(|(_, flag)| self.has(flag.id()));
+        given.any(|(_, flag)| kinds::<M>().any(|kind| kind.key(flag.id()).is_some()))
+    }
+
     /// Sets in `message` what was given.
-    pub(crate) fn read(&self, message: M, empty: EmptyText) -> ParsedFlags<M> {
+    pub(crate) fn read(&self, mut message: M, empty: EmptyText) -> ParsedFlags<M> {
+        let mut kind = kinds::<M>().find(|kind| (kind.case.is)(&message));
+        if let Some(flag) = self.kind() {
+            kind = kinds().find(|kind| kind.is_chosen_by(flag.id()));
+        }
+        if let Some(kind) = &kind {
+            (kind.case.choose)(&mut message);
+        }
         let mut parsed = ParsedFlags {
             message,
             mask: Vec::new(),
             errors: FlagErrors::default(),
         };
         for (key, flag) in flags::<M>().filter(|(_, flag)| self.has(flag.id())) {
-            self.read_one(key, flag, empty, &mut parsed);
+            let mut having = kinds::<M>().filter(|one| one.key(flag.id()).is_some());
+            let key = match (&kind, having.next()) {
+                (Some(kind), Some(other)) => kind.key(flag.id()).ok_or_else(|| {
+                    let message =
+                        format!("{}: {} has no such option", flag.name(), kind.table.what);
+                    let having = std::iter::once(other).chain(having);
+                    let having: Vec<String> = having.map(|one| format!("--{}", one.name)).collect();
+                    let hint = format!("leave it out; it goes with {}", having.join(", "));
+                    Failure::usage(message, hint)
+                }),
+                // It is about every kind, or nobody said which one is meant.
+                (_, None) | (None, Some(_)) => Ok(key),
+            };
+            if let Some(key) = parsed.errors.note(key) {
+                self.read_one(key, flag, empty, &mut parsed);
+            }
         }
         parsed
     }
@@ -196,6 +301,13 @@ impl<M: FromFlags> Flags<M> {
         };
         match &key.value {
             ValueType::Text(field) | ValueType::Joined(field) => parsed.set(field, Ok(text())),
+            ValueType::Image(field) => parsed.set(field, image(name, &text())),
+            ValueType::Certificates(field) | ValueType::PrivateKey(field) => {
+                let read = pem::read(&text(), Path::new(""));
+                let read = read
+                    .map_err(|wrong| Failure::new(exit::FAILED, format!("{name}: {wrong}"), ""));
+                parsed.set(field, read);
+            }
             ValueType::Body(field) => parsed.set(field, body(name, text())),
             ValueType::TimeZone(field) => parsed.set(field, time_zone(name, text())),
             ValueType::Secret(field) => parsed.set(field, secret(name, &text())),
@@ -245,11 +357,13 @@ impl<M: FromFlags> ParsedFlags<M> {
     }
 }
 
+/// A text that cannot be read, said by its flag.
+fn unreadable(flag: &str, code: u8) -> impl Fn(Unreadable) -> Failure {
+    move |wrong| Failure::new(code, format!("{flag}: {}", wrong.message), wrong.remedy)
+}
+
 fn word(flag: &str, words: &Words, text: &str) -> Result<i32, Failure> {
-    words.number(text).ok_or_else(|| {
-        let message = format!("{flag}: `{text}` is no {}", words.noun);
-        Failure::new(exit::FAILED, message, words.remedy.unwrap_or_default())
-    })
+    value::word(words, text).map_err(unreadable(flag, exit::FAILED))
 }
 
 /// An empty one is no way to say UTC: it is a variable that was not set.
@@ -263,12 +377,8 @@ fn time_zone(flag: &str, given: String) -> Result<String, Failure> {
 
 /// Labels of the form key=value.
 pub(crate) fn labels(given: &[String]) -> Result<HashMap<String, String>, Failure> {
-    each(given, |text| match text.split_once('=') {
-        Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
-        None => Err(Failure::usage(
-            format!("--label: `{text}` has no `=`"),
-            "write key=value",
-        )),
+    each(given, |text| {
+        value::label(text).map_err(unreadable("--label", exit::USAGE))
     })
 }
 
@@ -284,17 +394,9 @@ fn each<T, C: FromIterator<T>>(
 }
 
 fn header(flag: &str, text: &str) -> Result<v1::Header, Failure> {
-    match text.split_once(':') {
-        Some((name, value)) => Ok(v1::Header {
-            name: name.trim().to_owned(),
-            value: header_value(flag, value.trim())?,
-        }),
-        None => {
-            let shown: String = text.chars().take(20).collect();
-            let message = format!("{flag}: `{shown}` has no `:`");
-            Err(Failure::new(exit::FAILED, message, "write 'Name: value'"))
-        }
-    }
+    let header = value::header(text).map_err(unreadable(flag, exit::FAILED))?;
+    let value = header_value(flag, &header.value)?;
+    Ok(v1::Header { value, ..header })
 }
 
 fn basic(flag: &str, given: &str) -> Result<v1::BasicAuth, Failure> {
@@ -302,16 +404,7 @@ fn basic(flag: &str, given: &str) -> Result<v1::BasicAuth, Failure> {
     if text.is_empty() {
         return Ok(v1::BasicAuth::default());
     }
-    match text.split_once(':') {
-        Some((user, password)) => Ok(v1::BasicAuth {
-            user: user.to_owned(),
-            password: password.to_owned(),
-        }),
-        None => Err(Failure::usage(
-            format!("{flag}: there is no `:` in it"),
-            "write user:password",
-        )),
-    }
+    value::basic(&text).map_err(unreadable(flag, exit::USAGE))
 }
 
 fn body(flag: &str, given: String) -> Result<String, Failure> {
@@ -331,17 +424,17 @@ fn body(flag: &str, given: String) -> Result<String, Failure> {
     Ok(text)
 }
 
+/// The picture in a file; an empty path is none.
+fn image(flag: &str, path: &str) -> Result<String, Failure> {
+    let read = logo::read(path, Path::new(""));
+    read.map_err(|wrong| Failure::new(exit::FAILED, format!("{flag}: {wrong}"), logo::REMEDY))
+}
+
 /// `5m=CHANNEL,CHANNEL`.
 fn step(flag: &str, text: &str) -> Result<v1::RouteStep, Failure> {
-    let usage = |message: String| Failure::usage(message, format!("write {flag} 5m=CHANNEL"));
-    let (after, to) = text
-        .split_once('=')
-        .ok_or_else(|| usage(format!("{flag}: `{text}` has no `=`")))?;
-    let after = duration::parse(after).map_err(|error| usage(format!("{flag}: {error}")))?;
-    let to = to.split(',').map(str::trim).filter(|name| !name.is_empty());
-    Ok(v1::RouteStep {
-        after: Some(convert::duration(after)),
-        to: to.map(str::to_owned).collect(),
+    value::step(text).map_err(|wrong| {
+        let hint = format!("write {flag} 5m=CHANNEL");
+        Failure::usage(format!("{flag}: {}", wrong.message), hint)
     })
 }
 

@@ -14,9 +14,10 @@ mod context;
 mod failure;
 mod flags;
 mod format;
-mod keys;
+mod logo;
 mod output;
 mod pages;
+mod pem;
 mod whole_file;
 
 /// An open, self-hosted, distributed uptime monitor
@@ -25,7 +26,7 @@ mod whole_file;
 pub(crate) struct Arguments {
     #[command(flatten)]
     context: context::ContextFlags,
-    /// How data is printed: table, json or yaml
+    /// How data is printed: table, json or yaml; `uptime` also as csv
     #[arg(
         short,
         long,
@@ -38,7 +39,7 @@ pub(crate) struct Arguments {
         hide_env = true,
         env = "VIGILMON_OUTPUT"
     )]
-    output: output::Format,
+    output: output::Output,
     /// Without colours
     #[arg(
         long,

@@ -11,12 +11,14 @@ use vigilmon_common::problem::Problems;
 use crate::failure::{Failure, exit};
 use crate::format;
 
+mod csv;
 mod fit;
 
+pub(crate) use csv::csv;
 pub(crate) use fit::{GAP, columns, cut};
 
 /// How data is printed.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Format {
     /// For people.
     #[default]
@@ -25,6 +27,32 @@ pub(crate) enum Format {
     Json,
     /// The values of JSON, for people who read more than they script.
     Yaml,
+}
+
+/// What `-o` takes.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, clap::ValueEnum)]
+pub(crate) enum Output {
+    /// For people.
+    #[default]
+    Table,
+    /// For scripts.
+    Json,
+    /// The values of JSON, for people who read more than they script.
+    Yaml,
+    /// For spreadsheets: only of reports.
+    Csv,
+}
+
+impl Output {
+    /// The format, if it is one that all commands know.
+    pub(crate) const fn format(self) -> Option<Format> {
+        match self {
+            Self::Table => Some(Format::Table),
+            Self::Json => Some(Format::Json),
+            Self::Yaml => Some(Format::Yaml),
+            Self::Csv => None,
+        }
+    }
 }
 
 /// Width of tables where stdout is no terminal.

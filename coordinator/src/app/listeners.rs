@@ -1,4 +1,4 @@
-//! The sockets of the servers, with room for many that knock at once.
+//! The sockets of the servers, with room for many that connect at once.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use anyhow::Context as _;
 use tokio::net::{TcpListener, TcpSocket};
 
-use crate::doorway::WAITING_MAX;
+use crate::listener::BACKLOG;
 use crate::options::Options;
 
 pub(super) struct Listeners {
@@ -40,7 +40,7 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     // A restart need not wait for the connections of the former run to be forgotten.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(WAITING_MAX)
+    socket.listen(BACKLOG)
 }
 
 #[cfg(test)]
@@ -61,9 +61,11 @@ mod tests {
         let mut waiting = Vec::new();
         for n in 0..crowd {
             // One for whom there is no room tries again after a second.
-            let knock =
+            let connected =
                 tokio::time::timeout(Duration::from_millis(900), TcpStream::connect(address));
-            let stream = knock.await.unwrap_or_else(|_| panic!("no room for {n}"));
+            let stream = connected
+                .await
+                .unwrap_or_else(|_| panic!("no room for {n}"));
             waiting.push(stream.unwrap());
         }
         assert_eq!(waiting.len(), crowd);

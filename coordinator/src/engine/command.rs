@@ -90,6 +90,10 @@ pub enum Object {
     Delivery,
     /// A route.
     Route,
+    /// A status page.
+    StatusPage,
+    /// A post on a status page.
+    Post,
     /// A region.
     Region,
     /// An agent.
@@ -114,6 +118,8 @@ impl Object {
             Self::Channel => "channel",
             Self::Delivery => "delivery",
             Self::Route => "route",
+            Self::StatusPage => "status page",
+            Self::Post => "post",
             Self::Region => "region",
             Self::Agent => "agent",
             Self::AgentToken => "agent token",

@@ -19,6 +19,7 @@ use super::dispatch::Dispatch;
 use super::events::Events;
 use super::incidents::SharedIncidents;
 use super::statuses::MonitorStatuses;
+use super::uptime::SharedUptime;
 use crate::metrics::Metrics;
 use crate::notify::Waiting;
 use crate::store::Stores;
@@ -88,6 +89,8 @@ pub(crate) struct EngineContext {
     pub(crate) incidents: SharedIncidents,
     /// How each monitor stands.
     pub(crate) statuses: MonitorStatuses,
+    /// What was observed and what was down in the last 90 days.
+    pub(crate) uptime: SharedUptime,
     /// What the agents may reach, where that is known here.
     pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
     /// What watchers are told.

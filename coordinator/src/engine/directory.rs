@@ -7,9 +7,10 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use vigilmon_common::decide::View;
 use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::unjudged;
+use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, SessionId, TokenId};
 use vigilmon_common::incident::{AgentEvidence, Incident, Standing};
-use vigilmon_common::monitor::{Kind, Monitor};
+use vigilmon_common::monitor::{self, Kind, Monitor};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::route::RouteNames;
@@ -19,8 +20,10 @@ use vigilmon_common::session::messages::Health;
 use vigilmon_common::time::Time;
 
 mod heartbeats;
+mod status_pages;
 
 pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
+pub use status_pages::PublicPage;
 
 use super::command::{CommandError, Object};
 use crate::store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord, State};
@@ -78,6 +81,7 @@ pub struct Directory {
     heartbeats: heartbeats::Heartbeats,
     channels: BTreeMap<ChannelId, Channel>,
     routes: BTreeMap<RouteId, Route>,
+    status_pages: status_pages::StatusPages,
     regions: BTreeMap<Region, RegionRecord>,
     agents: BTreeMap<AgentId, AgentView>,
     agent_tokens: HashMap<[u8; 32], AgentTokenRecord>,
@@ -102,6 +106,7 @@ impl Directory {
         directory.channels = state.channels.clone();
         directory.routes = state.routes.clone();
         directory.regions = state.regions.clone();
+        directory.load_status_pages(state);
         for record in state.agents.values() {
             directory.agents.insert(
                 record.id,
@@ -155,6 +160,7 @@ impl Directory {
     pub(crate) fn remove_monitor(&mut self, id: MonitorId) {
         if let Some(former) = self.monitors.remove(&id) {
             self.names.remove(&former.spec.name);
+            self.status_pages.forget(id);
         }
     }
 
@@ -180,6 +186,24 @@ impl Directory {
         self.channels
             .values()
             .map(|c| (c.name.clone(), c.id))
+            .collect()
+    }
+
+    /// What names a channel: routes, monitors, heartbeats, and channels whose fallback it is.
+    #[must_use]
+    pub fn users_of_channel(&self, id: ChannelId) -> Vec<String> {
+        let leads_here =
+            |r: &&Route| r.to.contains(&id) || r.then.iter().any(|step| step.to.contains(&id));
+        let routes = self.routes().values().filter(leads_here);
+        let monitors = self.monitors().filter(|m| m.spec.notify.contains(&id));
+        let names = |h: &&Arc<Heartbeat>| h.spec.notify.contains(&id);
+        let heartbeats = self.heartbeats().filter(names);
+        let fallbacks = self.channels().values().filter(|c| c.fallback == Some(id));
+        routes
+            .map(|r| format!("route `{}`", r.name))
+            .chain(monitors.map(|m| format!("monitor `{}`", m.spec.name)))
+            .chain(heartbeats.map(|h| format!("heartbeat `{}`", h.spec.name)))
+            .chain(fallbacks.map(|c| format!("channel `{}`", c.name)))
             .collect()
     }
 
@@ -333,10 +357,7 @@ impl Directory {
                 ReasonCode::RegionLost,
                 "no agent of this region is connected",
             ),
-            Some(word) => Reason::new(
-                ReasonCode::AgentCapability,
-                format!("the agents of this region are too old for {word}; update them"),
-            ),
+            Some(word) => Reason::new(ReasonCode::AgentCapability, monitor::lacking(word)),
         })
     }
 

@@ -1,6 +1,6 @@
-//! Events: what watchers are told of each transition, in the order of commits.
+//! Events: what watchers are told of each transition and warning, in the order of commits.
 //!
-//! An event is committed with its transition, so a crash loses none; its cursor is the commit's
+//! An event is committed with what it tells, so a crash loses none; its cursor is the commit's
 //! number and its place in it. Several owners commit side by side and may publish out of order: an
 //! event is shown only once everything committed before it has been published, so a watcher that
 //! goes on behind a cursor misses nothing. The newest events are kept here; watchers that are
@@ -11,7 +11,6 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
-use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::body::Body;
 
 use crate::store::{Change, CommitNo, EventRecord, HistoryRecord, PendingId, StoreError, Stores};
@@ -23,15 +22,14 @@ const GIVEN_MAX: usize = 256;
 /// Watchers at once.
 const WATCHERS_MAX: usize = 256;
 
-/// The event of an incident's last transition, to be committed with it.
-pub(crate) fn change(incident: &Incident, public_url: &str) -> Option<Change> {
-    let body = Body::of_transition(incident, public_url)?;
-    Some(Change::Record(HistoryRecord::Event(EventRecord {
+/// What watchers are told, to be committed with what it tells.
+pub(crate) fn change(body: Body) -> Change {
+    Change::Record(HistoryRecord::Event(EventRecord {
         cursor: PendingId::START,
         at: body.timestamp,
         data: body.data.to_json(),
         event: body.event,
-    })))
+    }))
 }
 
 #[derive(Debug)]

@@ -21,10 +21,14 @@ mod door;
 mod heartbeats;
 mod observe;
 mod past;
+mod status_pages;
+mod uptime;
 
 pub(crate) use answers::Answers;
 pub use answers::{CheckRow, CheckTarget};
 pub use past::IncidentPlace;
+pub use status_pages::Standing;
+pub use uptime::{UptimeLately, Watched};
 
 use super::command::{Actor, CommandError, Object, OperatorAction, not_found, owner_of, send};
 use super::context::EngineContext;

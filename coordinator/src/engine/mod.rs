@@ -30,6 +30,7 @@ mod statuses;
 mod testkit;
 #[cfg(test)]
 mod tests;
+mod uptime;
 
 pub(crate) use command::same_version;
 pub use command::{Actor, Arrival, CommandError, Object};
@@ -38,13 +39,14 @@ pub use configuration::{Configuration, Plan, Save, Wanted, WantedChannel, Wanted
 pub(crate) use context::NoopNotifier;
 pub use context::Notifier;
 pub use directory::{
-    AgentState, AgentView, CREATED_BY, Directory, PingTarget, SharedDirectory, SlugRefusal,
+    AgentState, AgentView, CREATED_BY, Directory, PingTarget, PublicPage, SharedDirectory,
+    SlugRefusal,
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
 pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, OVERLAP_DEFAULT, OVERLAP_MAX};
-pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace};
-pub use heartbeats::{Hearing, Knock, Knocks, PingRefusal, Reading, Said};
+pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, Standing, UptimeLately, Watched};
+pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
 pub use start::{Options, start};
 pub use statuses::{HeartbeatStatuses, MonitorStatuses, StatusCache};

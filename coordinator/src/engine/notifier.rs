@@ -59,7 +59,7 @@ impl Channels for Handle {
     async fn step_due(&self, row: Row) {
         let incident = match &row.subject {
             RowSubject::Incident(id) => self.incident(*id).ok(),
-            RowSubject::Test(_) => None,
+            RowSubject::Warning(_) | RowSubject::Test(_) => None,
         };
         let row = Box::new(row);
         // A refusal means that the engine stops; the step is due again after the next start.

@@ -237,6 +237,11 @@ impl Owner {
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
                     watched.state.complete(committed);
                 }
+                Effect::Warning(warning) => {
+                    let notify = &watched.monitor.spec.notify;
+                    let told = out.warning(&self.context, (id, notify), &warning);
+                    watched.state.warned(&warning, told);
+                }
                 Effect::Status { .. } => out.seen = true,
                 Effect::Save => {
                     out.save.insert(id);
@@ -306,8 +311,8 @@ impl Owner {
 
     /// Step 4: what is on the disk may be told.
     fn hand_over(&mut self, out: PendingCommit) {
-        self.context.statuses.put(self.summaries.drain(..));
-        out.hand_over(&self.context);
+        let summaries = self.summaries.drain(..);
+        out.hand_over(&self.context, || self.context.statuses.put(summaries));
     }
 
     /// Keeps the stored mark of applied results young.

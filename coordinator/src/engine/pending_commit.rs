@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{ActionKind, Incident, Refusal};
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::row::{Row, RowState, RowSubject};
-use vigilmon_common::notify::steps;
+use vigilmon_common::notify::{steps, warnings};
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::Warning;
 use vigilmon_runtime::fault;
 
 use super::audit;
@@ -69,11 +71,37 @@ impl PendingCommit {
         let mut next = || context.rows.next();
         let rows = plan(&mut incident, notify, &directory, now, &mut next);
         log_transition(&incident, &rows);
-        let event = events::change(&incident, &directory.public_url);
-        self.changes.extend(event);
+        let event = Body::of_transition(&incident, &directory.public_url);
+        self.changes.extend(event.map(events::change));
         self.rows.extend(rows);
         self.save.insert(id);
         self.put(incident)
+    }
+
+    /// People are warned of something; who is told.
+    pub(crate) fn warning(
+        &mut self,
+        context: &EngineContext,
+        (id, notify): (MonitorId, &[ChannelId]),
+        warning: &Warning,
+    ) -> Vec<ChannelId> {
+        let routing = context.routing.load();
+        let mut next = || context.rows.next();
+        let rows = warnings::plan(warning, notify, &routing, &mut next);
+        tracing::info!(
+            monitor = %id,
+            event = warning.about.event_type(),
+            reason = %warning.reason.code,
+            messages = rows.len(),
+            "people warned"
+        );
+        let body = Body::of_warning(warning, &routing.public_url);
+        self.changes.push(events::change(body));
+        let told = rows.iter().map(|row| row.channel).collect();
+        self.rows.extend(rows);
+        self.save.insert(id);
+        self.seen = true;
+        told
     }
 
     /// Somebody does something to the open incident; `open` is its id, with the present name of what
@@ -180,11 +208,14 @@ impl PendingCommit {
         Ok(())
     }
 
-    /// What is on the disk may be told.
-    pub(crate) fn hand_over(self, context: &EngineContext) {
+    /// What is on the disk may be told. `show` tells how all stands, once the incidents are known: nobody sees
+    /// something down without its outage.
+    pub(crate) fn hand_over(self, context: &EngineContext, show: impl FnOnce()) {
         for incident in self.incidents {
+            context.uptime.incident(&incident);
             context.incidents.put(incident);
         }
+        show();
         if !self.rows.is_empty() {
             context.notifier.added(self.rows);
         }

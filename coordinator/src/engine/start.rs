@@ -27,11 +27,12 @@ use super::dispatch::Dispatch;
 use super::events::Events;
 use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments};
 use super::handle::{Answers, Handle};
-use super::heartbeats::{self, Hearing, Heartbeats, OwnDowntime};
+use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntime};
 use super::incidents::SharedIncidents;
 use super::janitor;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage};
 use super::statuses::MonitorStatuses;
+use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
 use crate::store::{State, Stores};
 
@@ -56,8 +57,8 @@ pub struct Options {
     pub public_url: String,
     /// What the agents may reach, where that is known here: all agents run in this process.
     pub probe_addresses: Option<Arc<AddressPolicy>>,
-    /// Whether pings can reach it.
-    pub hearing: Hearing,
+    /// Whether pings can come in.
+    pub intake: IntakeStatus,
     /// Bytes that the kept bodies of all pings may take together.
     pub bodies_max: u64,
 }
@@ -70,7 +71,8 @@ pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handl
     let state = options.stores.state.load().await?;
     let now = options.clock.now();
     let directory = SharedDirectory::new(Directory::load(&state, now));
-    let context = environment(&options, &directory, &state);
+    let uptime = SharedUptime::load(&options.stores, &state, now).await?;
+    let context = environment(&options, &directory, &state, uptime);
     let (assignments, statuses) = assign(&state, now);
     for (agent, view) in directory.write().agents_mut() {
         view.monitors = assignments.count(*agent);
@@ -110,6 +112,12 @@ pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handl
         Policy::Critical,
         janitor::run(context.clone(), tasks.stop_token()),
     );
+    let statuses = heartbeats.statuses.clone();
+    tasks.spawn(
+        "uptime marks",
+        Policy::Critical,
+        uptime::run(context.clone(), statuses, tasks.stop_token()),
+    );
     tracing::info!(
         monitors = state.monitors.len(),
         heartbeats = state.heartbeats.len(),
@@ -127,7 +135,12 @@ pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handl
     })
 }
 
-fn environment(options: &Options, directory: &SharedDirectory, state: &State) -> EngineContext {
+fn environment(
+    options: &Options,
+    directory: &SharedDirectory,
+    state: &State,
+    uptime: SharedUptime,
+) -> EngineContext {
     let names = state.regions.values();
     let region_names = names
         .filter_map(|r| Some((r.region.clone(), r.display_name.clone()?)))
@@ -155,6 +168,7 @@ fn environment(options: &Options, directory: &SharedDirectory, state: &State) ->
         incidents: SharedIncidents::load(&state.incidents),
         events: Events::new(state.commit),
         statuses: MonitorStatuses::default(),
+        uptime,
         changed: watch::channel(0).0,
         probe_addresses: options.probe_addresses.clone(),
     }
@@ -228,9 +242,9 @@ async fn start_heartbeats(
     let (mailbox, messages) = mpsc::channel(heartbeats::MAILBOX);
     let heartbeats = Heartbeats {
         mailbox,
-        readings: Default::default(),
+        in_flight: Default::default(),
         statuses: Default::default(),
-        hearing: options.hearing.clone(),
+        intake: options.intake.clone(),
     };
     let mut owner = heartbeats::Owner::new(context.clone(), &heartbeats, told, options.bodies_max);
     let now = context.clock.now();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::heartbeat::{
-    BODIES_TOTAL_MAX, HEARD_OUT, HeartbeatDraft, HeartbeatStatus, Method, PingToken, Signal,
+    BODIES_TOTAL_MAX, FIRES_AFTER, HeartbeatDraft, HeartbeatStatus, Method, PingToken, Signal,
 };
 use vigilmon_common::id::{ChannelId, Epoch, MonitorId};
 use vigilmon_common::incident::Incident;
@@ -21,7 +21,8 @@ use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
 
 use crate::engine::{
-    self, Actor, CommandError, Handle, Hearing, Notifier, PingRefusal, Reading, Said, Waiting,
+    self, Actor, CommandError, Handle, InFlightPing, IntakeStatus, Notifier, PingRefusal,
+    PingRequest, Waiting,
 };
 use crate::metrics::Metrics;
 use crate::store::{
@@ -31,6 +32,8 @@ use crate::store::{
 use crate::token;
 
 const MILLI: Duration = Duration::from_millis(1);
+/// So often the owner looks at the clock while time passes.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long anything may take before a test fails.
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -230,13 +233,13 @@ impl Scene {
 
     async fn start_with(stores: Stores, bodies_max: u64) -> Self {
         let lasting = (TestClock::new(), Arc::default(), bodies_max);
-        Self::on(stores, lasting, Hearing::default()).await
+        Self::on(stores, lasting, IntakeStatus::default()).await
     }
 
     async fn on(
         stores: Stores,
         (clock, told, bodies_max): (Arc<TestClock>, Arc<Calls>, u64),
-        hearing: Hearing,
+        intake: IntakeStatus,
     ) -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
         let state = Arc::new(Mortal {
@@ -254,7 +257,7 @@ impl Scene {
             owners: 1,
             public_url: "http://127.0.0.1:8440".to_owned(),
             probe_addresses: None,
-            hearing,
+            intake,
             bodies_max,
         };
         let engine = engine::start(options, &tasks).await.unwrap();
@@ -273,19 +276,19 @@ impl Scene {
 
     /// An orderly stop, `down`, and a start.
     pub(in crate::engine) async fn again(self, down: Duration) -> Self {
-        self.again_with(down, Hearing::default()).await
+        self.again_with(down, IntakeStatus::default()).await
     }
 
-    /// The same, and its doors are not open yet.
+    /// The same, and its servers are not open yet.
     pub(in crate::engine) async fn again_closed(self, down: Duration) -> Self {
-        self.again_with(down, Hearing::not_yet()).await
+        self.again_with(down, IntakeStatus::closed()).await
     }
 
-    async fn again_with(self, down: Duration, hearing: Hearing) -> Self {
+    async fn again_with(self, down: Duration, intake: IntakeStatus) -> Self {
         let (stores, lasting) = (self.stores.clone(), self.lasting());
         self.stop().await;
         lasting.0.advance(down);
-        Self::on(stores, lasting, hearing).await
+        Self::on(stores, lasting, intake).await
     }
 
     /// The process is killed, or was; `down` later it starts.
@@ -294,7 +297,7 @@ impl Scene {
         self.tasks.shut_down(PATIENCE).await;
         self.clock.advance(down);
         let lasting = self.lasting();
-        Self::on(self.stores, lasting, Hearing::default()).await
+        Self::on(self.stores, lasting, IntakeStatus::default()).await
     }
 
     /// The process is killed, and at once another one opens what is on the disk.
@@ -303,15 +306,15 @@ impl Scene {
         self.tasks.shut_down(PATIENCE).await;
         self.stores.close().await.unwrap();
         let lasting = self.lasting();
-        Self::on(on_disk(data).await, lasting, Hearing::default()).await
+        Self::on(on_disk(data).await, lasting, IntakeStatus::default()).await
     }
 
     /// A backup is taken and the process is killed; `down` later what is restored of it starts in
     /// `folder`.
     pub(in crate::engine) async fn restored(self, folder: &Path, down: Duration) -> Self {
-        let heard = self.engine.checkpoint_heartbeats().await.unwrap();
+        let read_by = self.engine.checkpoint_heartbeats().await.unwrap();
         let state = &self.stores.state;
-        let bytes = backup::of_running(state, "1", self.now(), heard).await;
+        let bytes = backup::of_running(state, "1", self.now(), read_by).await;
         let file = folder.join("backup");
         std::fs::write(&file, bytes.unwrap()).unwrap();
         let data = folder.join("data");
@@ -324,7 +327,7 @@ impl Scene {
         self.clock.advance(down);
         let lasting = self.lasting();
         let data = DataDir::open(&data).unwrap();
-        Self::on(on_disk(&data).await, lasting, Hearing::default()).await
+        Self::on(on_disk(&data).await, lasting, IntakeStatus::default()).await
     }
 
     fn lasting(&self) -> (Arc<TestClock>, Arc<Calls>, u64) {
@@ -353,17 +356,17 @@ impl Scene {
         }
     }
 
-    /// A deadline is over by a millisecond, and time passes until what had knocked is heard.
+    /// A deadline is over by a millisecond, and time passes until it fires.
     pub(in crate::engine) async fn run_out(&self) {
         self.pass(MILLI).await;
-        self.pass(HEARD_OUT + MILLI).await;
+        self.pass(FIRES_AFTER + MILLI).await;
     }
 
     /// Time passes; the owner looks at it as often as deadlines want.
     pub(in crate::engine) async fn pass(&self, span: Duration) {
         let mut left = span;
         while !left.is_zero() {
-            let step = left.min(HEARD_OUT + MILLI);
+            let step = left.min(LOOK_EVERY);
             left -= step;
             self.clock.advance(step);
             self.settle().await;
@@ -411,16 +414,16 @@ impl Scene {
     }
 
     pub(in crate::engine) async fn ping(&self, id: MonitorId, signal: Signal) {
-        let reading = self.engine.begin_ping(id);
-        self.finish(reading, signal).await.unwrap();
+        let ping = self.engine.begin_ping(id);
+        self.finish(ping, signal).await.unwrap();
     }
 
     pub(in crate::engine) async fn finish(
         &self,
-        reading: Reading,
+        ping: InFlightPing,
         signal: Signal,
     ) -> Result<(), PingRefusal> {
-        self.engine.ping(reading, said(signal)).await
+        self.engine.ping(ping, request(signal)).await
     }
 
     pub(in crate::engine) async fn status(&self, id: MonitorId) -> HeartbeatStatus {
@@ -464,8 +467,8 @@ pub(in crate::engine) fn token_of(text: &str) -> PingToken {
     }
 }
 
-pub(in crate::engine) fn said(signal: Signal) -> Said {
-    Said {
+pub(in crate::engine) fn request(signal: Signal) -> PingRequest {
+    PingRequest {
         signal,
         rid: None,
         method: Method::Get,

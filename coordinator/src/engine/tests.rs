@@ -17,6 +17,8 @@ use vigilmon_common::time::Time;
 use super::testkit::{Scene, by, secs};
 use super::{Arrival, SESSION_QUEUE, ToAgent};
 
+mod uptime;
+
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];
 const UP: Outcome = Outcome::Up;
 
@@ -107,6 +109,7 @@ impl World {
             outcome: outcome.clone(),
             phases: Phases::default(),
             observation: None,
+            certificate: None,
         };
         let stored = self.scene.engine.results(&agent.region, vec![result]);
         stored.await.unwrap().durable().await.unwrap();

@@ -11,14 +11,10 @@ use vigilmon_proto::v1::channel_service_server::ChannelService;
 
 use super::auth::Caller;
 use super::{Api, error, etag, page};
+use crate::channels::{name, show_once};
 use crate::engine::Object;
 
-mod check;
 mod deliveries;
-mod seal;
-
-pub use check::Checker;
-use seal::show_once;
 
 #[async_trait]
 impl ChannelService for Api {
@@ -31,7 +27,9 @@ impl ChannelService for Api {
         let project = caller.project(&request.project)?;
         let page = page::ByName::asked(request.page_size, &request.page_token)?;
         let directory = self.engine.directory();
-        let found = page.of(directory.read().channels().values(), |one| &one.name);
+        let found = page.of(directory.read().channels().values(), |one| {
+            one.name.as_str()
+        });
         let wire = found.iter().map(|one| self.channel_wire(one, project));
         let (channels, next_page_token) = page.fill(wire, |one| &one.name);
         Ok(Response::new(v1::ListChannelsResponse {
@@ -61,7 +59,8 @@ impl ChannelService for Api {
         let given = request.channel.ok_or_else(|| error::absent("channel"))?;
         let mut problems = Problems::none();
         let name = name(&given.name, &mut problems);
-        let sealed = self.seal(given.kind, None, &mut problems).await?;
+        let sealed = self.channels.seal_waiting(given.kind, None, &mut problems);
+        let sealed = sealed.await.map_err(error::status)?;
         let (Some(name), Some((kind, made_secret))) = (name, sealed) else {
             return Err(error::invalid(&problems));
         };
@@ -94,8 +93,9 @@ impl ChannelService for Api {
             .then(|| name(&given.name, &mut problems))
             .flatten();
         let sealed = if wanted.kind {
-            self.seal(given.kind, Some(stored.kind), &mut problems)
-                .await?
+            let checker = &self.channels;
+            let sealed = checker.seal_waiting(given.kind, Some(stored.kind), &mut problems);
+            sealed.await.map_err(error::status)?
         } else {
             None
         };
@@ -233,16 +233,4 @@ impl Wanted {
         }
         Ok(wanted)
     }
-}
-
-fn name(text: &str, problems: &mut Problems) -> Option<Name> {
-    let refused = |error: vigilmon_common::name::InvalidName| {
-        let shown: String = text.chars().take(60).collect();
-        problems.add(
-            "name",
-            format!("`{shown}` cannot be a name"),
-            error.to_string(),
-        );
-    };
-    Name::parse(text).map_err(refused).ok()
 }

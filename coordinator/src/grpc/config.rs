@@ -14,14 +14,14 @@ use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::{self, heartbeat_to_wire};
 use vigilmon_proto::convert::monitor::{draft_over, monitor_to_wire};
-use vigilmon_proto::convert::route::unheard_to_wire;
+use vigilmon_proto::convert::route::{self, unheard_to_wire};
+use vigilmon_proto::convert::status_page::{self, status_page_to_wire};
 use vigilmon_proto::limits::PAGE_BYTES;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::config_service_server::ConfigService;
 
 use self::format::ChangeList;
 use super::auth::Caller;
-use super::route::draft_noting;
 use super::{Api, error};
 use crate::engine::{
     CommandError, Configuration, Object, Plan, Wanted, WantedChannel, WantedRegion,
@@ -175,7 +175,9 @@ impl Reading<'_> {
         }
         for (index, route) in wire.routes.into_iter().enumerate() {
             let mut below = Problems::none();
-            wanted.routes.push(draft_noting(route, &mut below));
+            wanted
+                .routes
+                .push(route::draft_from_wire(route, &mut below));
             self.problems
                 .extend_below(&format!("routes[{index}]"), below);
         }
@@ -198,6 +200,13 @@ impl Reading<'_> {
             self.problems
                 .extend_below(&format!("heartbeats[{index}]"), below);
             wanted.heartbeats.push(draft);
+        }
+        for (index, page) in wire.status_pages.into_iter().enumerate() {
+            let mut below = Problems::none();
+            let draft = status_page::draft_from_wire(page, &mut below);
+            self.problems
+                .extend_below(&format!("status_pages[{index}]"), below);
+            wanted.status_pages.push(draft);
         }
         wanted
     }
@@ -256,6 +265,15 @@ fn parts(on: &Configuration, project: &str) -> Vec<v1::Configuration> {
     for heartbeat in on.heartbeats.values() {
         let heartbeat = heartbeat_to_wire(heartbeat, project, None, &channel_name);
         parts.with_room(&heartbeat).heartbeats.push(heartbeat);
+    }
+    let watched = on.watched_names();
+    // One that has nothing left would be refused by `apply`.
+    let pages = on.status_pages.values();
+    let mut pages: Vec<_> = pages.filter(|page| !page.entries.is_empty()).collect();
+    pages.sort_by(|a, b| a.slug.cmp(&b.slug));
+    for page in pages {
+        let page = status_page_to_wire(page, project, &|id| watched.get(&id).cloned());
+        parts.with_room(&page).status_pages.push(page);
     }
     parts.full.push(parts.last);
     parts.full

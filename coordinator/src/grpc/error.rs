@@ -125,6 +125,19 @@ pub(super) fn not_found_but(object: Object, reference: &str, hint: &str) -> Stat
     about(Code::NotFound, message, object, reference)
 }
 
+/// No monitor and no heartbeat is called so; all of them are named.
+pub(super) fn not_watched(references: &[&str]) -> Status {
+    let named: Vec<String> = references.iter().map(|one| format!("`{one}`")).collect();
+    let message = format!("no monitor or heartbeat is called {}", named.join(" or "));
+    let first = references.first().copied().unwrap_or_default();
+    about(
+        Code::NotFound,
+        cut(&message, MESSAGE_MAX),
+        Object::Monitor,
+        first,
+    )
+}
+
 /// A store that does not answer.
 pub(super) fn unavailable(error: &StoreError) -> Status {
     status(CommandError::Unavailable(error.to_string()))

@@ -38,7 +38,9 @@ impl HeartbeatService for Api {
                 filter.takes(&one.spec.labels, || status(one.id).map(i32::from))
             };
             let wanted: Vec<_> = directory.heartbeats().filter(takes).collect();
-            let found = page.of(wanted.iter().copied(), |heartbeat| &heartbeat.spec.name);
+            let found = page.of(wanted.iter().copied(), |heartbeat| {
+                heartbeat.spec.name.as_str()
+            });
             (found, wanted.len())
         };
         let views = self.heartbeat_views(&found).await?;
@@ -242,7 +244,10 @@ impl Api {
         project: &str,
         view: Option<&View>,
     ) -> v1::Heartbeat {
-        heartbeat_to_wire(heartbeat, project, view, &|id| self.channel_name(id))
+        v1::Heartbeat {
+            uptime: self.recent_uptime(heartbeat.id),
+            ..heartbeat_to_wire(heartbeat, project, view, &|id| self.channel_name(id))
+        }
     }
 
     async fn heartbeat_now(&self, heartbeat: &Heartbeat, project: &str) -> v1::Heartbeat {

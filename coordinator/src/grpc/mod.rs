@@ -33,8 +33,10 @@ use vigilmon_proto::v1::monitor_service_server::MonitorServiceServer;
 use vigilmon_proto::v1::result_service_server::ResultServiceServer;
 use vigilmon_proto::v1::route_service_server::RouteServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
+use vigilmon_proto::v1::status_page_service_server::StatusPageServiceServer;
 use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 
+use crate::channels::Checker;
 use crate::demo::DemoSite;
 use crate::engine::Handle;
 use crate::secret::SecretKey;
@@ -58,8 +60,10 @@ mod page;
 mod results;
 mod route;
 mod sign_in;
+mod status_page;
 mod token;
 mod unheard;
+mod uptime;
 
 /// How often a connection without traffic is tested.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
@@ -71,7 +75,6 @@ const STREAMS_MAX: u32 = 256;
 const HEADERS_MAX: u32 = 16 * 1024;
 
 pub use admin::Surroundings;
-pub use channel::Checker;
 
 /// What the services of the public API share.
 #[derive(Clone)]
@@ -146,6 +149,7 @@ where
         .add_service(bounded!(IncidentServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
         .add_service(bounded!(RouteServiceServer, api.clone()))
+        .add_service(bounded!(StatusPageServiceServer, api.clone()))
         .add_service(
             bounded!(ConfigServiceServer, api.clone()).max_decoding_message_size(CONFIGURATION_MAX),
         )

@@ -43,7 +43,7 @@ impl MonitorService for Api {
                 filter.takes(&one.spec.labels, || status(one.id).map(i32::from))
             };
             let wanted: Vec<_> = directory.monitors().filter(takes).collect();
-            let found = page.of(wanted.iter().copied(), |monitor| &monitor.spec.name);
+            let found = page.of(wanted.iter().copied(), |monitor| monitor.spec.name.as_str());
             (found, wanted.len())
         };
         let views = self.views(&found).await?;
@@ -184,7 +184,10 @@ impl MonitorService for Api {
 
 impl Api {
     fn monitor(&self, monitor: &Monitor, project: &str, view: Option<&View>) -> v1::Monitor {
-        monitor_to_wire(monitor, project, view, &|id| self.channel_name(id))
+        v1::Monitor {
+            uptime: self.recent_uptime(monitor.id),
+            ..monitor_to_wire(monitor, project, view, &|id| self.channel_name(id))
+        }
     }
 
     fn monitor_of(&self, reference: &str) -> Result<Arc<Monitor>, Status> {

@@ -3,7 +3,7 @@
 
 use prost::Message;
 use tonic::Status;
-use vigilmon_common::name::{NAME_MAX, Name};
+use vigilmon_common::name::NAME_MAX;
 use vigilmon_proto::limits::PAGE_BYTES;
 
 use super::error;
@@ -77,10 +77,10 @@ impl ByName {
     pub(super) fn of<'a, T: Clone + 'a>(
         &self,
         all: impl IntoIterator<Item = &'a T>,
-        name: impl Fn(&T) -> &Name,
+        name: impl Fn(&T) -> &str,
     ) -> Vec<T> {
         let after = self.after.as_deref();
-        let is_behind = |item: &&T| after.is_none_or(|after| name(item).as_str() > after);
+        let is_behind = |item: &&T| after.is_none_or(|after| name(item) > after);
         let mut behind: Vec<&T> = all.into_iter().filter(is_behind).collect();
         behind.sort_by(|a, b| name(a).cmp(name(b)));
         behind.into_iter().take(self.size + 1).cloned().collect()

@@ -1,12 +1,13 @@
-//! Stored results, newest first.
+//! Stored results, newest first, and response times.
 
 use std::time::Duration;
 
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::name::Region;
+use vigilmon_common::response_times::{SteppedSpan, Summary};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::result::stored_to_wire;
-use vigilmon_proto::convert::time;
+use vigilmon_proto::convert::{duration, time, timestamp};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::result_service_server::ResultService;
 
@@ -16,6 +17,8 @@ use crate::store::ResultQuery;
 
 /// How far back results are shown where the caller does not say.
 const SINCE_DEFAULT: Duration = Duration::from_secs(3600);
+/// How far back response times are shown where the caller does not say.
+const TIMES_SINCE_DEFAULT: Duration = Duration::from_hours(24);
 /// Most results that may share a start with the end of a page: agents of one monitor.
 const SAME_START_MAX: usize = 10_000;
 
@@ -62,6 +65,65 @@ impl ResultService for Api {
             results,
             next_page_token: next.map(|place| place.write()).unwrap_or_default(),
         }))
+    }
+
+    async fn get_uptime(
+        &self,
+        request: Request<v1::GetUptimeRequest>,
+    ) -> Result<Response<v1::GetUptimeResponse>, Status> {
+        let caller = Caller::reader(&request)?;
+        let request = request.into_inner();
+        caller.project(&request.project)?;
+        self.uptime(request).await.map(Response::new)
+    }
+
+    async fn get_response_times(
+        &self,
+        request: Request<v1::GetResponseTimesRequest>,
+    ) -> Result<Response<v1::GetResponseTimesResponse>, Status> {
+        let caller = Caller::reader(&request)?;
+        let request = request.into_inner();
+        caller.project(&request.project)?;
+        let monitor = self.engine.monitor(&request.monitor);
+        let monitor = monitor.map_err(error::status)?;
+        let wanted = region(&request.region)?;
+        let (since, until) = (request.since.as_ref(), request.until.as_ref());
+        let asked = self.span(since, until, TIMES_SINCE_DEFAULT)?;
+        let span = SteppedSpan::new(asked.from, asked.to, self.engine.clock().now());
+        let history = &self.engine.stores().history;
+        let points = history.response_times(monitor.id, span).await;
+        let points = points.map_err(|error| error::unavailable(&error))?;
+        let mut regions: Vec<v1::RegionResponseTimes> = Vec::new();
+        let points = points
+            .into_iter()
+            .filter(|((region, _), _)| wanted.as_ref().is_none_or(|wanted| wanted == region));
+        let points: Vec<_> = points.collect();
+        for same in points.chunk_by(|((a, _), _), ((b, _), _)| a == b) {
+            let mut whole = Summary::default();
+            same.iter().for_each(|(_, summary)| whole.merge(summary));
+            let points = same.iter().filter(|(_, summary)| summary.took.count() > 0);
+            regions.push(v1::RegionResponseTimes {
+                region: same[0].0.0.to_string(),
+                whole: Some(response_times(span.from, &whole)),
+                points: points
+                    .map(|((_, at), summary)| response_times(*at, summary))
+                    .collect(),
+            });
+        }
+        Ok(Response::new(v1::GetResponseTimesResponse {
+            step: Some(duration(span.step)),
+            regions,
+        }))
+    }
+}
+
+fn response_times(at: Time, summary: &Summary) -> v1::ResponseTimes {
+    v1::ResponseTimes {
+        time: Some(timestamp(at)),
+        count: summary.took.count(),
+        median: summary.median().map(duration),
+        p95: summary.p95().map(duration),
+        phases: Some((&summary.phases()).into()),
     }
 }
 

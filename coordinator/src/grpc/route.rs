@@ -1,15 +1,12 @@
 //! Routes.
 
 use tonic::{Request, Response, Status, async_trait};
-use vigilmon_common::incident::Scope;
 use vigilmon_common::notify::channel::Route;
-use vigilmon_common::notify::explain::{explain, explain_heartbeat};
-use vigilmon_common::notify::route::{RouteDraft, StepDraft};
+use vigilmon_common::notify::explain::{Explanation, explain, explain_heartbeat, explain_warnings};
+use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::route_to_wire;
-use vigilmon_proto::convert::monitor::severity_from_wire;
-use vigilmon_proto::convert::route::explanation_to_wire;
-use vigilmon_proto::convert::span;
+use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::route_service_server::RouteService;
 
@@ -28,7 +25,7 @@ impl RouteService for Api {
         let project = caller.project(&request.project)?;
         let page = page::ByName::asked(request.page_size, &request.page_token)?;
         let directory = self.engine.directory();
-        let found = page.of(directory.read().routes().values(), |one| &one.name);
+        let found = page.of(directory.read().routes().values(), |one| one.name.as_str());
         let wire = found.iter().map(|one| self.route(one, project));
         let (routes, next_page_token) = page.fill(wire, |one| &one.name);
         Ok(Response::new(v1::ListRoutesResponse {
@@ -118,23 +115,27 @@ impl RouteService for Api {
         caller.project(&request.project)?;
         let directory = self.engine.routing();
         // Monitors and heartbeats share one name space.
-        let (name, explanations) = match self.engine.heartbeat(&request.monitor) {
+        let (name, explanations, warnings) = match self.engine.heartbeat(&request.monitor) {
             Ok(heartbeat) => {
                 let explanations = explain_heartbeat(&heartbeat, &directory);
-                (heartbeat.spec.name.to_string(), explanations)
+                (heartbeat.spec.name.to_string(), explanations, Vec::new())
             }
             Err(_) => {
                 let monitor = self.engine.monitor(&request.monitor);
                 let monitor = monitor.map_err(error::status)?;
-                (monitor.spec.name.to_string(), explain(&monitor, &directory))
+                let warnings = explain_warnings(&monitor, &directory);
+                let incidents = explain(&monitor, &directory);
+                (monitor.spec.name.to_string(), incidents, warnings)
             }
         };
-        let explanations = explanations.iter();
+        let to_wire = |all: &[Explanation]| {
+            let all = all.iter().map(|one| explanation_to_wire(one, &directory));
+            all.collect()
+        };
         Ok(Response::new(v1::ExplainResponse {
             monitor: name,
-            explanations: explanations
-                .map(|one| explanation_to_wire(one, &directory))
-                .collect(),
+            explanations: to_wire(&explanations),
+            warnings: to_wire(&warnings),
         }))
     }
 }
@@ -187,58 +188,8 @@ fn masked(mut stored: v1::Route, given: v1::Route, paths: &[String]) -> Result<v
 
 fn draft(wire: v1::Route) -> Result<RouteDraft, Status> {
     let mut problems = Problems::none();
-    let draft = draft_noting(wire, &mut problems);
+    let draft = draft_from_wire(wire, &mut problems);
     problems
         .or(draft)
         .map_err(|problems| error::invalid(&problems))
-}
-
-/// The draft that came. What has no form in a draft is noted.
-pub(super) fn draft_noting(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
-    let mut severity = Vec::new();
-    for one in &wire.severities {
-        match severity_from_wire("severity", *one, problems) {
-            Some(word) => severity.push(word),
-            None if *one == 0 => problems.add("severity", "an empty value", "leave it out"),
-            None => {}
-        }
-    }
-    let mut scopes = Vec::new();
-    for one in &wire.scopes {
-        match v1::Scope::try_from(*one)
-            .ok()
-            .and_then(|scope| Scope::try_from(scope).ok())
-        {
-            Some(scope) => scopes.push(scope.to_string()),
-            None => {
-                let message = format!("this version does not know the value {one}");
-                problems.add("scope", message, "give global or regional");
-            }
-        }
-    }
-    let then = steps(wire.then, problems);
-    RouteDraft {
-        name: wire.name,
-        severity,
-        labels: wire.labels.into_iter().collect(),
-        monitors: wire.monitors,
-        events: wire.events,
-        scopes,
-        to: wire.to,
-        then,
-    }
-}
-
-fn steps(wire: Vec<v1::RouteStep>, problems: &mut Problems) -> Vec<StepDraft> {
-    let mut step = |step: v1::RouteStep| {
-        let after = step.after.as_ref().and_then(span);
-        if after.is_none() {
-            problems.add("then", "a step without a time", "give `after`, such as 5m");
-        }
-        StepDraft {
-            after: after.unwrap_or_default(),
-            to: step.to,
-        }
-    };
-    wire.into_iter().map(&mut step).collect()
 }

@@ -7,7 +7,9 @@ mod heartbeats;
 mod incidents;
 mod monitors;
 mod scene;
+mod status_pages;
 mod unjudged;
+mod uptime;
 
 use vigilmon_proto::v1;
 

@@ -19,8 +19,10 @@ use url::Url;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::public_url::BasePath;
 
+use crate::channels::Checker;
 use crate::engine::Handle;
 use crate::secret::{OpenError, SecretKey};
+use crate::token;
 use crate::web_sessions::WebSessions;
 
 pub mod demo;
@@ -28,10 +30,14 @@ mod pages;
 mod ping;
 pub mod readiness;
 mod serve;
+mod status;
+#[cfg(test)]
+mod testkit;
 
 pub use ping::Pings;
 pub use readiness::Readiness;
 pub use serve::{HttpServer, serve};
+pub use status::PublicPages;
 
 /// How long a request may take; pages and probes are quick.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -55,6 +61,10 @@ pub struct Site {
     pub web_sessions: WebSessions,
     /// Seals tokens of ping URLs, and opens them for who may see them.
     pub key: SecretKey,
+    /// Checks and seals what users send as channels.
+    pub channels: Arc<Checker>,
+    /// What everybody may see.
+    pub status_pages: PublicPages,
     /// Ends what would last as long as a page is open.
     pub stop: CancellationToken,
 }
@@ -94,15 +104,32 @@ impl Hosts {
     /// Whether a Host header names one of them, whatever the port.
     #[must_use]
     pub fn allow(&self, header: &str) -> bool {
-        let host = match header
-            .strip_prefix('[')
-            .and_then(|rest| rest.split_once(']'))
-        {
-            Some((address, _)) => format!("[{address}]"),
-            None => header.split(':').next().unwrap_or_default().to_owned(),
-        };
-        self.0.iter().any(|known| known.eq_ignore_ascii_case(&host))
+        let host = host_of(header);
+        self.0.iter().any(|known| known.eq_ignore_ascii_case(host))
     }
+}
+
+/// A Host header without its port.
+fn host_of(header: &str) -> &str {
+    let end = match header.starts_with('[') {
+        true => header.find(']').map(|at| at + 1),
+        false => header.find(':'),
+    };
+    &header[..end.unwrap_or(header.len())]
+}
+
+/// The host that a request names, with its port.
+fn named_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
+    let header = request.headers().get(HOST).and_then(|h| h.to_str().ok());
+    // HTTP/2 names the host in the URI.
+    header.or_else(|| request.uri().authority().map(|a| a.as_str()))
+}
+
+/// The entity tag of a text: another text has another one.
+fn entity_tag(text: &str) -> String {
+    let digest = token::digest(text);
+    let digits = digest[..8].iter().map(|byte| format!("{byte:02x}"));
+    format!("\"{}\"", digits.collect::<String>())
 }
 
 /// Where a heartbeat's job pings, below an address of ours; or why its token cannot be opened.
@@ -118,7 +145,8 @@ pub fn router(site: Site, demo: Option<demo::Demo>) -> Router {
     let guarded = Router::new()
         .route("/metrics", get(metrics))
         .with_state(site.clone())
-        .merge(pages::router(site.clone()));
+        .merge(pages::router(site.clone()))
+        .merge(status::router(site.status_pages.clone()));
     let guarded = match demo {
         Some(demo) => guarded.merge(demo::router(demo)),
         None => guarded,
@@ -154,10 +182,7 @@ async fn bound_time(request: Request, next: Next) -> Response {
 }
 
 async fn check_host(State(site): State<Site>, request: Request, next: Next) -> Response {
-    let header = request.headers().get(HOST).and_then(|h| h.to_str().ok());
-    // HTTP/2 names the host in the URI.
-    let named = header.or_else(|| request.uri().authority().map(|a| a.as_str()));
-    if named.is_some_and(|host| site.hosts.allow(host)) {
+    if named_host(&request).is_some_and(|host| site.hosts.allow(host)) {
         return next.run(request).await;
     }
     let text = "this host name is not one of the coordinator's; set --public-url to the address \
@@ -172,6 +197,10 @@ async fn add_slash(uri: Uri) -> Redirect {
 }
 
 async fn live() -> impl IntoResponse {
+    alive()
+}
+
+fn alive() -> impl IntoResponse {
     axum::Json(serde_json::json!({ "status": "live" }))
 }
 
@@ -222,6 +251,7 @@ mod tests {
             include_str!("mod.rs"),
             include_str!("demo.rs"),
             include_str!("pages/mod.rs"),
+            include_str!("status/mod.rs"),
         ];
         let calls = sources
             .iter()

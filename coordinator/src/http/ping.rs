@@ -31,8 +31,8 @@ use vigilmon_common::heartbeat::{
 };
 
 use crate::engine::{
-    Actor, CREATED_BY, CommandError, Handle, Knocks, PingRefusal, PingTarget, Reading, Said,
-    SlugRefusal,
+    Actor, CREATED_BY, CommandError, Handle, InFlightPing, IntakeStatus, PingRefusal, PingRequest,
+    PingTarget, SlugRefusal,
 };
 use crate::metrics::{HttpMetrics, PingCounters};
 use crate::secret::SecretKey;
@@ -70,7 +70,7 @@ struct Inner {
 
 /// A ping whose head was read and found good.
 struct Begun {
-    reading: Reading,
+    ping: InFlightPing,
     /// What the path says of the job, if anything.
     signal: Option<Signal>,
     /// What the query says.
@@ -107,9 +107,9 @@ impl Pings {
         Self(Arc::new(Inner { engine, key }))
     }
 
-    /// Where the server says who knocks.
-    pub(super) fn knocks(&self) -> Knocks {
-        self.0.engine.knocks()
+    /// Where the server says whether pings can come in.
+    pub(super) fn intake(&self) -> IntakeStatus {
+        self.0.engine.intake().clone()
     }
 
     /// What the server counts.
@@ -193,7 +193,7 @@ impl Pings {
             return Err(No::Method("POST"));
         }
         Ok(Begun {
-            reading: self.0.engine.begin_ping(target.id),
+            ping: self.0.engine.begin_ping(target.id),
             signal,
             report: Report::of_query(query),
             method,
@@ -260,7 +260,7 @@ impl Pings {
         let message = message.and_then(|text| failure_message(text));
         let (signal, rid, unclear) = decide(begun.signal, &begun.report, of_body);
         let (body, body_size) = kept(begun.report.message, &read);
-        let said = Said {
+        let request = PingRequest {
             signal,
             rid,
             method: begun.method,
@@ -270,7 +270,7 @@ impl Pings {
             body_size,
             message: message.filter(|_| signal.is_failure()),
         };
-        let stored = self.0.engine.ping(begun.reading, said);
+        let stored = self.0.engine.ping(begun.ping, request);
         match timeout(STORED_WITHIN, stored).await {
             Ok(Ok(())) => Ok(Counted {
                 made: begun.made,

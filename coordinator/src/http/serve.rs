@@ -1,8 +1,5 @@
 //! Connections of the HTTP server, each within bounds of time and memory: the head of a request comes
 //! in time, something goes on, or the connection ends; there is a place for so many of them.
-//!
-//! While every place is taken, pings wait where nobody hears them: the doorway says so, and nobody
-//! is alarmed of a ping that may be among them.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -16,13 +13,14 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use bytes::Bytes;
 use futures_util::TryFutureExt;
-use http::{Request, Response, Uri};
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, Response, Uri, Version};
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::Semaphore;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -31,8 +29,9 @@ use vigilmon_common::public_url::BasePath;
 
 use super::Peer;
 use super::ping::Pings;
-use crate::doorway::{Doorway, Listener, heard};
-use crate::engine::Knocks;
+use super::status::{self, PublicPages};
+use crate::engine::IntakeStatus;
+use crate::listener::{ConnectionLimit, Listener, Places};
 use crate::metrics::HttpMetrics;
 
 mod activity;
@@ -77,11 +76,13 @@ pub struct HttpServer {
     pub pages: Router,
     /// Takes requests at ping URLs, past the pages and their layers.
     pub pings: Option<Pings>,
+    /// Status pages that have a host name of their own, past all else.
+    pub status_pages: Option<PublicPages>,
     /// Most connections at once.
     pub places: usize,
     /// What may stand before all paths.
     pub base: BasePath,
-    pub(super) knocks: Knocks,
+    pub(super) intake: IntakeStatus,
     pub(super) counters: Arc<HttpMetrics>,
 }
 
@@ -92,12 +93,23 @@ impl HttpServer {
         let places = (descriptors / DESCRIPTORS_SHARE).clamp(1, CONNECTIONS_MAX);
         let of_pings = pings.as_ref();
         Self {
-            knocks: of_pings.map_or_else(Knocks::unheeded, Pings::knocks),
+            intake: of_pings.map(Pings::intake).unwrap_or_default(),
             counters: of_pings.map(Pings::counters).unwrap_or_default(),
             pages,
             pings,
+            status_pages: None,
             places: usize::try_from(places).unwrap_or(1),
             base: BasePath::default(),
+        }
+    }
+
+    /// Answers for status pages that have a host name of their own.
+    #[must_use]
+    pub fn with_status_pages(self, pages: PublicPages) -> Self {
+        let status_pages = Some(pages);
+        Self {
+            status_pages,
+            ..self
         }
     }
 
@@ -121,46 +133,44 @@ where
     L: Listener,
 {
     let builder = Arc::new(builder());
-    let places = Arc::new(Semaphore::new(server.places));
-    let mut doorway = Doorway::new(server.knocks.clone());
+    let mut limit = ConnectionLimit::new(server.places, server.intake.clone());
     let mut connections = JoinSet::new();
     let mut was_full = false;
     loop {
-        let is_full = places.available_permits() == 0;
+        let is_full = limit.is_reached();
         if is_full && !was_full {
             server.counters.full.inc();
             tracing::warn!(connections = server.places, "every place is taken");
         }
         was_full = is_full;
-        let next = async {
-            let place = Arc::clone(&places).acquire_owned().await;
-            (place, doorway.next(&mut listener).await)
-        };
-        let Some((place, (stream, peer, knock))) = stop.run_until_cancelled(next).await else {
+        let next = limit.accept(&mut listener);
+        let Some((stream, peer, permit)) = stop.run_until_cancelled(next).await else {
             break;
         };
         let connection = Connection {
             pages: server.pages.clone(),
             pings: server.pings.clone(),
+            status_pages: server.status_pages.clone(),
+            places: limit.places().clone(),
+            leave: Arc::default(),
             base: server.base.clone(),
             peer: peer.ip().to_canonical(),
             under_way: UnderWay::default(),
             activity: Activity::new(),
-            knocks: server.knocks.clone(),
             counters: Arc::clone(&server.counters),
         };
         let counters = Arc::clone(&server.counters);
         let attended = attend(Arc::clone(&builder), stream, connection, stop.clone());
         connections.spawn(async move {
             counters.connections.inc();
-            if let Err(error) = heard(attended, knock).await {
+            if let Err(error) = attended.await {
                 if is_late(&*error) {
                     counters.late.inc();
                 }
                 tracing::debug!(%peer, error, "a connection ended badly");
             }
             counters.connections.dec();
-            drop(place);
+            drop(permit);
         });
         while connections.try_join_next().is_some() {}
     }
@@ -181,6 +191,7 @@ where
 {
     let activity = connection.activity.clone();
     let counters = Arc::clone(&connection.counters);
+    let leave = Arc::clone(&connection.leave);
     let patience = (activity.clone(), Arc::clone(&counters));
     let stream = PingConnection::new(stream, connection.under_way.clone(), patience);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), connection));
@@ -189,6 +200,10 @@ where
         () = stop.cancelled() => {
             connection.as_mut().graceful_shutdown();
             connection.await
+        }
+        () = leave.notified() => {
+            connection.as_mut().graceful_shutdown();
+            timeout(QUIET_MAX, connection).await?
         }
         () = activity.quiet(QUIET_MAX) => {
             counters.quiet.inc();
@@ -204,26 +219,36 @@ fn is_late(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     known.is_some_and(hyper::Error::is_timeout)
 }
 
+type Answer = Response<TrackedBody<Either<Full<Bytes>, Body>>>;
+
 /// What one connection reaches.
 struct Connection {
     pages: Router,
     pings: Option<Pings>,
+    status_pages: Option<PublicPages>,
+    places: Places,
+    /// Whether the connection is to end after what is under way.
+    leave: Arc<Notify>,
     base: BasePath,
     peer: IpAddr,
     under_way: UnderWay,
     activity: Activity,
-    knocks: Knocks,
     counters: Arc<HttpMetrics>,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Connection {
-    type Response = Response<TrackedBody<Either<Full<Bytes>, Body>>>;
+    type Response = Answer;
     type Error = Infallible;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         self.activity.step();
         let activity = self.activity.clone();
+        let own_host = self.status_pages.as_ref();
+        if let Some(page) = own_host.and_then(|pages| pages.at_own_host(&request)) {
+            let finish = self.finish(true, request.version());
+            return Box::pin(std::future::ready(Ok(finish(page))));
+        }
         if let Some(uri) = without_base(request.uri(), &self.base) {
             *request.uri_mut() = uri;
         }
@@ -232,10 +257,8 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
         {
             let (pings, peer) = (pings.clone(), self.peer);
             let under_way = self.under_way.begin();
-            let knock = self.knocks.begin();
             return Box::pin(async move {
-                let answer = pings.answer(request, peer, under_way.ended());
-                let answer = heard(answer, knock).await;
+                let answer = pings.answer(request, peer, under_way.ended()).await;
                 drop(under_way);
                 Ok(answer.map(|text| TrackedBody::new(Either::Left(text), activity)))
             });
@@ -245,9 +268,33 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
             .insert(ConnectInfo(Peer(self.peer)));
         let late = self.counters.late_bodies.clone();
         let request = request.map(|body| BodyDeadline::new(body, late));
-        let answer = self.pages.clone().oneshot(request);
-        let watched = |body| TrackedBody::new(Either::Right(body), activity);
-        Box::pin(answer.map_ok(|page| page.map(watched)))
+        let is_public = request.uri().path().starts_with(status::BELOW);
+        let finish = self.finish(is_public, request.version());
+        Box::pin(self.pages.clone().oneshot(request).map_ok(finish))
+    }
+}
+
+impl Connection {
+    /// What becomes of a page before it is sent. While places are scarce a reader of public pages gives theirs
+    /// back after the answer: jobs that ping need one.
+    fn finish(
+        &self,
+        is_public: bool,
+        version: Version,
+    ) -> impl FnOnce(Response<Body>) -> Answer + Send + use<> {
+        let activity = self.activity.clone();
+        let leave = (is_public && self.places.are_scarce()).then(|| Arc::clone(&self.leave));
+        move |mut page| {
+            match leave {
+                Some(leave) if version == Version::HTTP_2 => leave.notify_one(),
+                Some(_) => {
+                    let close = HeaderValue::from_static("close");
+                    page.headers_mut().insert(CONNECTION, close);
+                }
+                None => {}
+            }
+            page.map(|body| TrackedBody::new(Either::Right(body), activity))
+        }
     }
 }
 

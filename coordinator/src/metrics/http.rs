@@ -10,7 +10,7 @@ use prometheus_client::registry::Registry;
 pub struct HttpMetrics {
     /// Connections that have a place.
     pub connections: Gauge,
-    /// How often the last place was taken: who knocks then waits.
+    /// How often the last place was taken: who connects then waits.
     pub full: Counter,
     by_reason: Family<EndLabel, Counter>,
     /// Connections on which the head of a request did not come in time.

@@ -47,6 +47,7 @@ struct MailPage<'a> {
     color: String,
     facts: &'a [Fact],
     link: Option<&'a str>,
+    link_to: &'a str,
 }
 
 impl Mailer {
@@ -123,9 +124,12 @@ impl Mailer {
             .message_id(Some(format!("<{}@{domain}>", row.key)))
             .raw_header(raw("Auto-Submitted", "auto-generated"))
             .raw_header(raw("X-Auto-Response-Suppress", "All"));
-        if let RowSubject::Incident(incident) = &row.subject {
-            mail = mail.references(format!("<incident-{incident}@{domain}>"));
-        }
+        // Mail programs show what is about one thing together.
+        mail = match &row.subject {
+            RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
+            RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
+            RowSubject::Test(_) => mail,
+        };
         for address in to {
             mail = mail.to(Mailbox::new(None, address.clone()));
         }
@@ -134,6 +138,7 @@ impl Mailer {
             color: message.marker.hex(),
             facts: &message.facts,
             link: message.link.as_deref(),
+            link_to: message.link_to,
         };
         let html = page.render().map_err(|error| error.to_string())?;
         mail.multipart(MultiPart::alternative_plain_html(message.to_text(), html))

@@ -44,7 +44,7 @@ pub(super) fn records(
             channel: row.channel,
             incident: match &row.subject {
                 RowSubject::Incident(incident) => Some(*incident),
-                RowSubject::Test(_) => None,
+                RowSubject::Warning(_) | RowSubject::Test(_) => None,
             },
             event: row.event.clone(),
             attempt: if was_tried { row.attempts } else { 0 },

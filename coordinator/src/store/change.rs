@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 
 use vigilmon_common::decide::Durable;
 use vigilmon_common::heartbeat::{self, Heartbeat};
-use vigilmon_common::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, TokenId};
+use vigilmon_common::id::{
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, StatusPageId, TokenId,
+};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 
 use super::error::StoreError;
@@ -55,6 +58,14 @@ pub enum Change {
     PutRoute(Box<Route>),
     /// A route is gone.
     RemoveRoute(RouteId),
+    /// A status page was saved.
+    PutStatusPage(Box<StatusPage>),
+    /// A status page is gone; its posts go by [`Change::RemovePost`].
+    RemoveStatusPage(StatusPageId),
+    /// Something was posted on a status page.
+    PutPost(StatusPageId, Box<Post>),
+    /// A post is gone, by its number.
+    RemovePost(StatusPageId, u64),
     /// A region was named.
     PutRegion(RegionRecord),
     /// A region is gone.
@@ -124,6 +135,10 @@ pub struct State {
     pub channels: BTreeMap<ChannelId, Channel>,
     /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
+    /// Status pages.
+    pub status_pages: BTreeMap<StatusPageId, StatusPage>,
+    /// Their posts, by number.
+    pub posts: BTreeMap<(StatusPageId, u64), Post>,
     /// Regions.
     pub regions: BTreeMap<Region, RegionRecord>,
     /// Agents.
@@ -156,6 +171,8 @@ impl State {
             rows: BTreeMap::new(),
             channels: BTreeMap::new(),
             routes: BTreeMap::new(),
+            status_pages: BTreeMap::new(),
+            posts: BTreeMap::new(),
             regions: BTreeMap::new(),
             agents: BTreeMap::new(),
             agent_tokens: BTreeMap::new(),

@@ -49,12 +49,18 @@ pub(super) enum Table {
     PingLog,
     /// Kept bodies of pings.
     PingBodies,
+    /// What uptime is made of.
+    Marks,
+    /// Hours whose results are not in their summaries yet.
+    Unsummarised,
     /// Blocks of results that started on this day since the Unix epoch.
     Day(i64),
+    /// Summaries of the hours of this month, counted from year 0.
+    Month(i32),
 }
 
 impl Table {
-    const FIXED: [(Self, &'static str); 11] = [
+    const FIXED: [(Self, &'static str); 13] = [
         (Self::Meta, "meta"),
         (Self::Log, "log"),
         (Self::Audit, "audit"),
@@ -66,6 +72,8 @@ impl Table {
         (Self::Pings, "pings"),
         (Self::PingLog, "ping-log"),
         (Self::PingBodies, "ping-bodies"),
+        (Self::Marks, "marks"),
+        (Self::Unsummarised, "unsummarised"),
     ];
 
     fn name(self) -> String {
@@ -73,6 +81,10 @@ impl Table {
             Self::Day(day) => {
                 let date = Time::from_secs(day.saturating_mul(86_400)).to_rfc3339();
                 format!("{DAY_PREFIX}{}", date.split('T').next().unwrap_or_default())
+            }
+            Self::Month(month) => {
+                let (year, month) = (month.div_euclid(12), month.rem_euclid(12) + 1);
+                format!("{MONTH_PREFIX}{year:04}-{month:02}")
             }
             fixed => {
                 let known = Self::FIXED.iter().find(|(table, _)| *table == fixed);
@@ -87,6 +99,11 @@ impl Table {
         if let Some(date) = name.strip_prefix(DAY_PREFIX) {
             let midnight = Time::parse_rfc3339(&format!("{date}T00:00:00Z")).ok()?;
             return Some(Self::Day(super::history::day_of(midnight)));
+        }
+        if let Some(date) = name.strip_prefix(MONTH_PREFIX) {
+            let (year, month) = date.rsplit_once('-')?;
+            let month = month.parse::<i32>().ok()? - 1;
+            return Some(Self::Month(year.parse::<i32>().ok()? * 12 + month));
         }
         let known = Self::FIXED.iter().find(|(_, known)| *known == name);
         known.map(|(table, _)| *table)
@@ -107,6 +124,7 @@ impl Table {
 }
 
 const DAY_PREFIX: &str = "results-";
+const MONTH_PREFIX: &str = "summaries-";
 
 /// One write of a batch: a key, and its value or that it goes away.
 pub(super) type Put = (Table, Vec<u8>, Option<Vec<u8>>);
@@ -236,12 +254,21 @@ impl Tables {
         self.handles().keys().filter_map(day).collect()
     }
 
-    /// Drops a day's table; its space is free at once.
+    /// The months that have a table, oldest first.
+    pub(super) fn months(&self) -> Vec<i32> {
+        let month = |table: &Table| match table {
+            Table::Month(month) => Some(*month),
+            _ => None,
+        };
+        self.handles().keys().filter_map(month).collect()
+    }
+
+    /// Drops the table of a day or a month; its space is free at once.
     ///
     /// # Errors
     /// What went wrong.
-    pub(super) fn drop_day(&self, day: i64) -> Result<(), Cause> {
-        match self.handles().remove(&Table::Day(day)) {
+    pub(super) fn drop_table(&self, table: Table) -> Result<(), Cause> {
+        match self.handles().remove(&table) {
             Some(keyspace) => self.db.delete_keyspace(keyspace).map_err(text),
             None => Ok(()),
         }

@@ -9,14 +9,16 @@ use vigilmon_common::heartbeat::{PINGS_KEPT, Ping};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Region;
+use vigilmon_common::response_times::{HOUR, Timing};
 use vigilmon_common::result::{CheckResult, Run};
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked};
 
 use super::CommitNo;
 
-/// How old a group of results is before it is sorted by monitor. Long enough that a block holds
-/// more than a result or two, short enough that reading a monitor scans little.
-pub const SEAL_AGE: Duration = Duration::from_mins(10);
+/// How old a group of results is before it is sorted by monitor. A reader looks through all that are
+/// younger, and through those that came since the last sorting.
+pub const SEAL_AGE: Duration = Duration::from_mins(6);
 
 /// Numbers groups of results, from 1, over restarts.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -36,6 +38,19 @@ impl RegionResult {
     #[must_use]
     pub fn natural_key(&self) -> (MonitorId, AgentId, Run) {
         (self.result.monitor, self.result.agent, self.result.run)
+    }
+
+    /// What summaries take of it.
+    pub(super) fn timing(&self) -> Timing {
+        Timing {
+            agent: self.result.agent,
+            run: self.result.run,
+            region: self.region.clone(),
+            started: self.result.started,
+            outcome: self.result.outcome.kind(),
+            took: self.result.took,
+            phases: self.result.phases,
+        }
     }
 }
 
@@ -103,6 +118,39 @@ pub(super) fn day_of(time: Time) -> i64 {
 }
 
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
+
+/// The time under which a mark is kept: its end. That the engine ran is marked again every minute
+/// with a later end, so it lies under its begin.
+pub(super) fn kept_under(mark: &Mark) -> Time {
+    match mark.what {
+        Marked::Running => mark.from,
+        Marked::Unjudged(_) | Marked::Down(..) => mark.to.unwrap_or(Time::FAR_FUTURE),
+    }
+}
+
+/// The hour of its day, UTC.
+pub(super) fn hour_of_day(time: Time) -> u8 {
+    let hour = time.as_millis().rem_euclid(DAY_MILLIS) / (60 * 60 * 1000);
+    u8::try_from(hour).expect("a day has 24 hours")
+}
+
+/// Months since the begin of year 0, UTC: summaries are dropped by the month of their hour.
+pub(super) fn month_of(time: Time) -> i32 {
+    let at = jiff::Timestamp::from_millisecond(time.as_millis());
+    let date = at.map(|at| at.to_zoned(jiff::tz::TimeZone::UTC).date());
+    date.map_or(0, |date| {
+        i32::from(date.year()) * 12 + i32::from(date.month()) - 1
+    })
+}
+
+/// How long after its end an hour is summarised: by then its results are sealed, save late ones, which
+/// have it summarised again.
+pub const SUMMARY_AGE: Duration = Duration::from_mins(20);
+
+/// Whether an hour is old enough to be summarised.
+pub(super) fn is_due(hour: Time, now: Time) -> bool {
+    hour + HOUR + SUMMARY_AGE <= now
+}
 
 /// One thing for the history, beside results.
 #[derive(Clone, Debug, PartialEq)]
@@ -242,6 +290,12 @@ pub struct RefusalRecord {
 }
 
 impl DeliveryRecord {
+    /// Whether it is of a `channel test`.
+    #[must_use]
+    pub fn is_test(&self) -> bool {
+        self.event == "test"
+    }
+
     /// Its place among those of its channel.
     #[must_use]
     pub const fn place(&self) -> DeliveryPlace {

@@ -28,7 +28,9 @@ use tokio::sync::Mutex;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Mark;
 
 pub mod backup;
 mod change;
@@ -53,7 +55,7 @@ pub use error::{Health, StoreError};
 pub use history::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,
     HistoryNo, HistoryRecord, KeptMessage, PendingId, PendingRecord, RefusalRecord, RegionResult,
-    ResultQuery, SEAL_AGE, StoredPing,
+    ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
 pub use open::{OpenError, Opened, open};
 pub use record::{Plain, Seal, SealError};
@@ -247,15 +249,59 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn remove_pings(&self, heartbeat: MonitorId, bodies: Vec<u64>) -> Result<(), StoreError>;
 
+    /// Stores what uptime is made of; durable when it returns. Storing it twice is harmless.
+    ///
+    /// # Errors
+    /// The store failed, now or before.
+    async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError>;
+
+    /// What uptime since a time is made of: all marks that did not end before it, and perhaps some
+    /// of the hour before; with the outages of incidents that left the state.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError>;
+
+    /// Drops marks that ended before a time.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError>;
+
     /// Sorts groups of results by monitor, so that reading one does not scan all. Takes those up
     /// to `applied` that are older than [`SEAL_AGE`]; returns how many results
-    /// it took. To be called about once a minute.
+    /// it took. To be called every few minutes: the rarer, the more results a block has, and the more
+    /// groups a reader looks through.
     ///
     /// # Errors
     /// The store failed.
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError>;
 
-    /// Drops the results of all days that ended before `time`, and the events of before it.
+    /// Takes a small step in summarising sealed hours that ended [`SUMMARY_AGE`] ago or earlier and
+    /// have no summary, or got results since it was made. Whether there may be more to do.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn summarise(&self, now: Time) -> Result<bool, StoreError>;
+
+    /// A monitor's response times in the points of a span; one without results is absent.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn response_times(
+        &self,
+        monitor: MonitorId,
+        span: SteppedSpan,
+    ) -> Result<Points, StoreError>;
+
+    /// Drops the summaries of all months that ended before `time`.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError>;
+
+    /// Drops the results of all days that ended before `time` and are summarised, and the events of
+    /// before it.
     ///
     /// # Errors
     /// The store failed.

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use rustls::ServerConfig;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
-use crate::doorway::{Doorway, Listener, heard};
-use crate::engine::Knocks;
+use crate::engine::IntakeStatus;
+use crate::listener::{ConnectionLimit, Listener};
 
 /// Connections at once whose handshake is under way, or for which the server has no place yet;
 /// further ones wait in the listener's queue.
@@ -54,29 +54,25 @@ impl Listener for Secure {
 pub fn accept(
     mut listener: TcpListener,
     config: Arc<ServerConfig>,
-    knocks: Knocks,
+    intake: IntakeStatus,
     tasks: &Supervisor,
     stop: CancellationToken,
 ) -> mpsc::Receiver<io::Result<TlsStream<TcpStream>>> {
     let (sender, receiver) = mpsc::channel(ACCEPTED_MAX);
     let acceptor = TlsAcceptor::from(config);
-    let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
     let inner = tasks.clone();
     tasks.spawn("TLS accept", Policy::Critical, async move {
-        let mut doorway = Doorway::new(knocks);
+        let mut limit = ConnectionLimit::new(HANDSHAKES_MAX, intake);
         loop {
-            let next = async {
-                let permit = Arc::clone(&handshakes).acquire_owned().await;
-                (permit, doorway.next(&mut listener).await)
-            };
-            let Some((permit, (stream, _, knock))) = stop.run_until_cancelled(next).await else {
+            let next = limit.accept(&mut listener);
+            let Some((stream, _, permit)) = stop.run_until_cancelled(next).await else {
                 return Ok(());
             };
             let (acceptor, sender) = (acceptor.clone(), sender.clone());
             inner.spawn("TLS handshake", Policy::BestEffort, async move {
                 let _ = stream.set_nodelay(true);
                 let shaken = tokio::time::timeout(HANDSHAKE_PATIENCE, acceptor.accept(stream));
-                if let Ok(Ok(stream)) = heard(shaken, knock).await {
+                if let Ok(Ok(stream)) = shaken.await {
                     let _ = sender.send(Ok(stream)).await;
                 }
                 drop(permit);

@@ -11,13 +11,16 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::net::TcpStream;
+use tokio::time::Instant;
 use url::{Host, Url};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::monitor::http::{ConnectTo, IpFamily};
+use vigilmon_common::monitor::{HostPort, Options};
 use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_runtime::clock;
 
+use super::Checker;
 use super::failure::{self, Failure, SystemRoutes};
-use super::resolve::Resolver;
 use super::trace::{Phase, Trace};
 
 /// How long an address may take before the next is tried beside it.
@@ -30,57 +33,94 @@ pub(super) async fn to(
     url: &Url,
     backend: Option<ConnectTo>,
     family: IpFamily,
-    resolver: &Resolver,
-    policy: &AddressPolicy,
-    within: Duration,
+    checker: &Checker,
+    deadline: Instant,
+    trace: &mut Trace,
+) -> Result<TcpStream, Failure> {
+    let Some(host) = url.host() else {
+        let text = "the URL names no host";
+        return Err(Failure::down(ReasonCode::DnsFailure, text));
+    };
+    let port = url.port_or_known_default().unwrap_or_default();
+    connect((host, port), backend, family, checker, deadline, trace).await
+}
+
+/// Connects to a server by its address, or to the backend that the monitor names for it.
+pub(super) async fn to_server(
+    server: &HostPort,
+    options: &Options,
+    checker: &Checker,
+    deadline: Instant,
+    trace: &mut Trace,
+) -> Result<TcpStream, Failure> {
+    let place = (server.host(), server.port());
+    let (backend, family) = (options.connect_to, options.ip);
+    connect(place, backend, family, checker, deadline, trace).await
+}
+
+async fn connect(
+    (host, port): (Host<&str>, u16),
+    backend: Option<ConnectTo>,
+    family: IpFamily,
+    checker: &Checker,
+    deadline: Instant,
     trace: &mut Trace,
 ) -> Result<TcpStream, Failure> {
     let ips = match backend {
         Some(backend) => vec![backend.ip],
-        None => addresses(url, family, resolver, within, trace).await?,
+        None => addresses(host, family, checker, deadline, trace).await?,
     };
-    let port = backend.and_then(|backend| backend.port);
-    let port = port.or_else(|| url.port_or_known_default());
-    let port = port.unwrap_or_default();
-    let allowed = permitted(ips, policy)?;
-    let mut addresses = interleaved(allowed, port);
+    let port = backend.and_then(|backend| backend.port).unwrap_or(port);
     trace.enter(Phase::Connect);
-    let first = addresses
-        .pop_front()
-        .expect("permitted refuses an empty list");
-    trace.address = Some(first);
-    let (stream, address) = if addresses.is_empty() {
-        (open(first).await?, first)
-    } else {
-        race(first, addresses).await?
-    };
-    trace.address = Some(address);
+    let stream = first(ips, port, &checker.addresses, open, trace).await?;
     trace.leave();
     Ok(stream)
 }
 
-async fn addresses(
-    url: &Url,
+/// What `attempt` gives for the first of these addresses with which it succeeds, of those that may be reached.
+pub(super) async fn first<T, F>(
+    ips: Vec<IpAddr>,
+    port: u16,
+    policy: &AddressPolicy,
+    attempt: impl Fn(SocketAddr) -> F,
+    trace: &mut Trace,
+) -> Result<T, Failure>
+where
+    F: Future<Output = Result<T, Failure>>,
+{
+    let mut addresses = interleaved(permitted(ips, policy)?, port);
+    let first = addresses
+        .pop_front()
+        .expect("permitted refuses an empty list");
+    trace.address = Some(first);
+    if addresses.is_empty() {
+        return attempt(first).await;
+    }
+    let (done, address) = race(first, addresses, attempt).await?;
+    trace.address = Some(address);
+    Ok(done)
+}
+
+/// The addresses of a host in these families.
+pub(super) async fn addresses(
+    host: Host<&str>,
     family: IpFamily,
-    resolver: &Resolver,
-    within: Duration,
+    checker: &Checker,
+    deadline: Instant,
     trace: &mut Trace,
 ) -> Result<Vec<IpAddr>, Failure> {
-    let ip: IpAddr = match url.host() {
-        Some(Host::Domain(name)) => {
+    let ip: IpAddr = match host {
+        Host::Domain(name) => {
             trace.enter(Phase::Dns);
-            let found = resolver.resolve(name, family, within).await;
+            let left = deadline.saturating_duration_since(clock::by_timers());
+            // Clearly before the check ends: who is to blame for a silent lookup, only the lookup knows.
+            let within = left - left / 10;
+            let found = checker.resolver.resolve(name, family, within).await;
             trace.leave();
             return found;
         }
-        Some(Host::Ipv4(ip)) => ip.into(),
-        Some(Host::Ipv6(ip)) => ip.into(),
-        None => {
-            return Err(Failure::down(
-                ReasonCode::DnsFailure,
-                "the URL names no host",
-            ));
-        }
+        Host::Ipv4(ip) => ip.into(),
+        Host::Ipv6(ip) => ip.into(),
     };
     if family.includes(ip) {
         Ok(vec![ip])
@@ -92,7 +132,7 @@ async fn addresses(
 
 /// The addresses that the policy allows; a failure when it allows none. Such a target was never
 /// looked at, so that is no vote against it.
-fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<IpAddr>, Failure> {
+pub(super) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<IpAddr>, Failure> {
     let mut first_denied = None;
     let mut allowed = ips;
     allowed.retain(|ip| match policy.check(*ip) {
@@ -129,16 +169,23 @@ fn interleaved(ips: Vec<IpAddr>, port: u16) -> VecDeque<SocketAddr> {
     order
 }
 
-async fn open(address: SocketAddr) -> Result<TcpStream, Failure> {
+pub(super) async fn open(address: SocketAddr) -> Result<TcpStream, Failure> {
     let connected = TcpStream::connect(address).await;
     connected.map_err(|error| failure::connect(&error, address, &SystemRoutes))
 }
 
-async fn race(
+async fn race<T, F>(
     first: SocketAddr,
     mut waiting: VecDeque<SocketAddr>,
-) -> Result<(TcpStream, SocketAddr), Failure> {
-    let attempt = |address| async move { open(address).await.map(|stream| (stream, address)) };
+    attempt: impl Fn(SocketAddr) -> F,
+) -> Result<(T, SocketAddr), Failure>
+where
+    F: Future<Output = Result<T, Failure>>,
+{
+    let attempt = |address| {
+        let attempt = attempt(address);
+        async move { attempt.await.map(|done| (done, address)) }
+    };
     let mut running = FuturesUnordered::new();
     running.push(attempt(first));
     let mut worst: Option<Failure> = None;

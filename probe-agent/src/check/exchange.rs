@@ -7,6 +7,7 @@
 //! ends with it.
 
 use std::error::Error as _;
+use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -108,6 +109,7 @@ impl From<Failure> for Broken {
 /// Sends a request over HTTP/1.1 or HTTP/2 and reads the answer.
 pub(super) async fn run<S>(
     stream: S,
+    encrypted: bool,
     request: Request<Full<Bytes>>,
     reading: &Reading<'_>,
     trace: &mut Trace,
@@ -139,21 +141,29 @@ where
             seen: &seen,
         };
         let shaken = builder.handshake(TokioIo::new(stream)).await;
-        let (mut sender, connection) = shaken.map_err(|e| broken(&e, &seen, trace))?;
+        let (mut sender, mut connection) = shaken.map_err(|e| broken(&e, &seen, trace))?;
         let sent = sender.send_request(request);
+        let connection = poll_fn(|context| {
+            if encrypted {
+                Pin::new(&mut connection).poll(context)
+            } else {
+                // Without TLS there is nothing to say before it is closed, which follows at once.
+                connection.poll_without_shutdown(context)
+            }
+        });
         drive(connection, answer(sent, reading, &seen, trace)).await
     }
 }
 
 /// The tasks that HTTP/2 needs. They end with the check, whatever the server does.
 #[derive(Default)]
-struct Tasks(Executor);
+pub(super) struct Tasks(Executor);
 
 #[derive(Clone, Default)]
-struct Executor(Arc<Mutex<JoinSet<()>>>);
+pub(super) struct Executor(Arc<Mutex<JoinSet<()>>>);
 
 impl Tasks {
-    fn executor(&self) -> Executor {
+    pub(super) fn executor(&self) -> Executor {
         self.0.clone()
     }
 }
@@ -367,14 +377,14 @@ impl Reading<'_> {
             }
             Wanted::Keywords => self.search(&mut body, incoming, headers).await?,
             Wanted::Nothing | Wanted::Excerpt | Wanted::Soundness => {
-                let filled = timeout_at(self.finished_by(), fill(&mut body, incoming)).await;
+                let filled = by(self.finished_by(), fill(&mut body, incoming)).await;
                 match filled {
                     // What nobody asked for need not be readable, only whole.
-                    Ok(Err(error @ BodyError::Exchange(_))) if wanted == Wanted::Soundness => {
+                    Some(Err(error @ BodyError::Exchange(_))) if wanted == Wanted::Soundness => {
                         return Err(error);
                     }
-                    Ok(filled) => filled.is_ok(),
-                    Err(_) => false,
+                    Some(filled) => filled.is_ok(),
+                    None => false,
                 }
             }
         };
@@ -424,7 +434,7 @@ impl Reading<'_> {
                 left = left.saturating_sub(frame.data_ref().map_or(0, Bytes::len));
             }
         };
-        let _ = timeout_at(self.finished_by(), rest).await;
+        by(self.finished_by(), rest).await;
     }
 
     /// Until when a body is read that is not needed. The check is still to end by itself.
@@ -432,6 +442,26 @@ impl Reading<'_> {
         let now = clock::by_timers();
         let left = self.deadline.saturating_duration_since(now);
         now + self.unneeded.min(left / 2)
+    }
+}
+
+/// Waits for the rest of an answer until `deadline`. Most of it comes with the head, and the
+/// connection hands it over when it is polled next: only after that is a timer worth its while.
+async fn by<F: Future>(deadline: Instant, rest: F) -> Option<F::Output> {
+    let mut rest = pin!(rest);
+    let mut is_first = true;
+    let soon = poll_fn(|context| match rest.as_mut().poll(context) {
+        Poll::Ready(done) => Poll::Ready(Some(done)),
+        Poll::Pending if is_first => {
+            is_first = false;
+            context.waker().wake_by_ref();
+            Poll::Pending
+        }
+        Poll::Pending => Poll::Ready(None),
+    });
+    match soon.await {
+        Some(done) => Some(done),
+        None => timeout_at(deadline, rest).await.ok(),
     }
 }
 
@@ -475,6 +505,11 @@ fn broken(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Broken {
     } else {
         failed(error, seen, trace).into()
     }
+}
+
+/// What an error says of an exchange over HTTP/2 that is not this module's.
+pub(super) fn failed_http2(error: &hyper::Error, trace: &Trace) -> Failure {
+    failed(error, &Seen::default(), trace)
 }
 
 fn failed(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Failure {

@@ -100,6 +100,14 @@ impl Routes for SystemRoutes {
     }
 }
 
+/// An address as messages show it: a ping goes to none of its ports.
+pub(super) fn shown(address: SocketAddr) -> String {
+    match address.port() {
+        0 => address.ip().to_string(),
+        _ => address.to_string(),
+    }
+}
+
 /// The outcome of a connection that could not be made.
 pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Routes) -> Failure {
     use io::ErrorKind as Kind;
@@ -107,27 +115,28 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         return failure;
     }
     let family = if address.is_ipv4() { "IPv4" } else { "IPv6" };
+    let shown = shown(address);
     match error.kind() {
         Kind::ConnectionRefused => Failure::down(
             ReasonCode::TcpRefused,
-            format!("{address} refused the connection"),
+            format!("{shown} refused the connection"),
         ),
         Kind::ConnectionReset | Kind::ConnectionAborted => Failure::down(
             ReasonCode::TcpReset,
-            format!("{address} reset the connection"),
+            format!("{shown} reset the connection"),
         ),
         Kind::TimedOut => Failure::down(
             ReasonCode::Timeout,
-            format!("{address} did not answer: connecting"),
+            format!("{shown} did not answer: connecting"),
         ),
         Kind::PermissionDenied => {
-            let text = format!("the agent's machine does not let it connect to {address}");
+            let text = format!("the agent's machine does not let it connect to {shown}");
             Failure::ours(ReasonCode::AgentRoute, text)
                 .with_hint("allow it in the firewall or the sandbox of the agent's machine")
         }
         // The kernel says the same for want of ports and for want of an address to come from.
         Kind::AddrNotAvailable if routes.lead_to(address) => {
-            let text = format!("the agent has no local ports left towards {address}");
+            let text = format!("the agent has no local ports left towards {shown}");
             Failure::ours(ReasonCode::AgentPorts, text)
                 .with_hint("check less often, or widen net.ipv4.ip_local_port_range")
         }
@@ -139,7 +148,7 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         }
         _ => Failure::down(
             ReasonCode::TcpUnreachable,
-            format!("{address} is unreachable: {}", plain(error)),
+            format!("{shown} is unreachable: {}", plain(error)),
         ),
     }
 }

@@ -16,6 +16,7 @@ use super::cookies::Cookies;
 use super::exchange::{self, Broken, Page, Reading, Wanted};
 use super::failure::Failure;
 use super::redirect::{self, Hop};
+use super::tls::Peer;
 use super::trace::Trace;
 use super::{Checker, connect, pause, request, text};
 use crate::probe::Checked;
@@ -88,12 +89,8 @@ async fn ask(
     deadline: Instant,
     trace: &mut Trace,
 ) -> Result<Page, Broken> {
-    let (resolver, policy) = (&checker.resolver, &checker.addresses);
-    let left = deadline.saturating_duration_since(clock::by_timers());
-    // Clearly before the check ends: who is to blame for a silent lookup, only the lookup knows.
-    let within = left - left / 10;
     let backend = spec.backend_of(&hop.url);
-    let stream = connect::to(&hop.url, backend, spec.ip, resolver, policy, within, trace).await?;
+    let stream = connect::to(&hop.url, backend, spec.ip, checker, deadline, trace).await?;
     let reading = Reading {
         wanted: &|status, headers| wanted(spec, hop, status, headers),
         has_keywords: &|headers, body| {
@@ -107,16 +104,18 @@ async fn ask(
         return plain(checker, spec, hop, cookies, stream, &reading, trace).await;
     }
     let host = hop.url.host_str().unwrap_or_default();
-    let stream = checker
-        .tls
-        .handshake(stream, host, spec.insecure, trace)
-        .await?;
+    let peer = Peer {
+        host,
+        insecure: spec.insecure,
+        own: &spec.own,
+    };
+    let stream = checker.tls.handshake(stream, peer, trace).await?;
     let version = match stream.get_ref().1.alpn_protocol() {
         Some(b"h2") => Version::HTTP_2,
         _ => Version::HTTP_11,
     };
     let request = request::build(spec, hop, cookies, version, &checker.user_agent)?;
-    exchange::run(stream, request, &reading, trace).await
+    exchange::run(stream, true, request, &reading, trace).await
 }
 
 async fn plain(
@@ -133,7 +132,7 @@ async fn plain(
         let _ = stream.set_nodelay(true);
     }
     let request = request::build(spec, hop, cookies, Version::HTTP_11, &checker.user_agent)?;
-    exchange::run(stream, request, reading, trace).await
+    exchange::run(stream, false, request, reading, trace).await
 }
 
 /// How much of an answer's body it takes.
@@ -201,9 +200,10 @@ async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> C
         }
     };
     Checked {
-        outcome: verdict.outcome,
         phases: trace.phases,
         observation,
+        certificate: trace.taken,
+        ..Checked::bare(verdict.outcome)
     }
 }
 

@@ -8,6 +8,10 @@
 //! | module      | what it does                                                    |
 //! |-------------|-----------------------------------------------------------------|
 //! | [`http`]    | one HTTP check: hops, timeout, judgement                        |
+//! | [`tcp`]     | one check of a port, with or without TLS                        |
+//! | [`ping`]    | echo requests to a host, and their loss                         |
+//! | [`dns`]     | one question to one name server                                 |
+//! | [`grpc`]    | one question by gRPC's health checking protocol                 |
 //! | [`resolve`] | names to addresses; a dead resolver told from a missing name    |
 //! | [`connect`] | addresses to a connection, within the policy                    |
 //! | [`tls`]     | the handshake, with the certificate recorded whatever it is     |
@@ -23,13 +27,17 @@
 mod body;
 mod connect;
 mod cookies;
+mod dns;
 mod exchange;
 mod failure;
+mod grpc;
 mod http;
 mod pause;
+mod ping;
 mod redirect;
 mod request;
 mod resolve;
+mod tcp;
 mod text;
 mod tls;
 mod trace;
@@ -38,10 +46,12 @@ use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::Kind;
+use vigilmon_common::monitor::ping::CAPABILITY;
+use vigilmon_common::monitor::{CAPABILITIES, Kind};
 use vigilmon_common::name::Region;
 use vigilmon_common::schedule::CheckSpec;
 
+use self::ping::Sockets;
 use self::resolve::Resolver;
 use self::tls::Tls;
 use crate::probe::{Checked, Probe};
@@ -57,13 +67,14 @@ pub struct Options {
     pub extra_roots: Vec<CertificateDer<'static>>,
 }
 
-/// Makes checks. Built once; holds the trusted authorities, the resolver and the policy, and
-/// nothing about any target.
+/// Makes checks. Built once; holds the trusted authorities, the resolver, the policy and the sockets for
+/// pings, and nothing about any target.
 #[derive(Debug)]
 pub struct Checker {
     addresses: AddressPolicy,
     resolver: Resolver,
     tls: Tls,
+    pings: Sockets,
     user_agent: String,
     bounds: Bounds,
 }
@@ -93,7 +104,8 @@ impl Default for Bounds {
 pub struct CheckerError(#[from] rustls::Error);
 
 impl Checker {
-    /// Reads the system's authorities and resolver configuration.
+    /// Reads the system's authorities and resolver configuration, and opens sockets for pings. To be called
+    /// within the runtime that the checks run on.
     ///
     /// # Errors
     /// TLS cannot be set up.
@@ -102,6 +114,7 @@ impl Checker {
             addresses: options.addresses,
             resolver: Resolver::of_system(),
             tls: Tls::new(options.extra_roots)?,
+            pings: Sockets::open(),
             user_agent: user_agent(&options.region),
             bounds: Bounds::default(),
         })
@@ -112,7 +125,18 @@ impl Probe for Checker {
     async fn check(&self, spec: &CheckSpec, timeout: Duration) -> Checked {
         match &spec.kind {
             Kind::Http(http) => http::check(self, http, timeout).await,
+            Kind::Tcp(tcp) => tcp::check(self, tcp, timeout).await,
+            Kind::Tls(tls) => tcp::check_tls(self, tls, timeout).await,
+            Kind::Ping(ping) => ping::check(self, ping, timeout).await,
+            Kind::Dns(dns) => dns::check(self, dns, timeout).await,
+            Kind::Grpc(grpc) => grpc::check(self, grpc, timeout).await,
         }
+    }
+
+    fn capabilities(&self) -> Vec<&'static str> {
+        let mut capabilities = CAPABILITIES.to_vec();
+        capabilities.retain(|word| *word != CAPABILITY || self.pings.are_open());
+        capabilities
     }
 }
 

@@ -10,7 +10,7 @@
 
 mod system;
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -70,9 +70,7 @@ impl Resolver {
             return Ok(known);
         }
         if !names.has_servers() {
-            let text = "the agent's system has no name server configured";
-            return Err(Failure::ours(ReasonCode::AgentResolver, text)
-                .with_hint("name one in /etc/resolv.conf on the agent's machine"));
+            return Err(no_server("name server"));
         }
         let names = &*names;
         let end = clock::by_timers() + within;
@@ -97,6 +95,18 @@ impl Resolver {
             Ok(found) => Ok(found),
             Err(error) => Err(failed(host, family, &error, alive == Some(true))),
         }
+    }
+
+    /// The first name server of the system that is reached by this version of IP.
+    pub(super) async fn server(&self, family: IpFamily) -> Result<SocketAddr, Failure> {
+        let names = self.system.names().await;
+        let mut servers = names.addresses.iter().copied();
+        let found = servers.find(|server| family.includes(server.ip()));
+        found.ok_or_else(|| match family {
+            IpFamily::Any => no_server("name server"),
+            IpFamily::V4 => no_server("name server with an IPv4 address"),
+            IpFamily::V6 => no_server("name server with an IPv6 address"),
+        })
     }
 
     /// Looks for the name itself and below the domains of the search list. The next one counts
@@ -228,8 +238,15 @@ fn is_silence(error: &NetError) -> bool {
     !matches!(error, NetError::Dns(_))
 }
 
+fn no_server(what: &str) -> Failure {
+    let text = format!("the agent's system has no {what} configured");
+    Failure::ours(ReasonCode::AgentResolver, text)
+        .with_hint("name one in /etc/resolv.conf on the agent's machine")
+}
+
 /// What to do about a resolver that is of no use.
-const RESOLVER: &str = "look at the name servers in /etc/resolv.conf on the agent's machine";
+pub(super) const RESOLVER: &str =
+    "look at the name servers in /etc/resolv.conf on the agent's machine";
 
 fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failure {
     if let NetError::Io(error) = error
@@ -291,4 +308,4 @@ fn wants(family: IpFamily, one: IpFamily) -> bool {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

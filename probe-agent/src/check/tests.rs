@@ -3,9 +3,13 @@
 mod backends;
 mod body;
 mod certificates;
+mod dns;
 mod faults;
+mod grpc;
 mod hops;
+mod own_certificates;
 mod plain;
 mod secure;
 mod secure_ends;
 pub(super) mod support;
+mod tcp;

@@ -10,6 +10,7 @@
 //! one, also those that `webpki` cannot read.
 
 mod certificate;
+mod own;
 mod refused;
 
 use std::collections::HashSet;
@@ -27,9 +28,11 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tracing::warn;
+use vigilmon_common::monitor::{HostPort, Options, OwnCertificates};
 use vigilmon_common::outcome::ReasonCode;
 
 pub(super) use self::certificate::not_after;
+use self::own::Kept;
 pub(super) use self::refused::wants_certificate;
 use super::failure::Failure;
 use super::trace::{Phase, Trace};
@@ -38,7 +41,31 @@ use super::trace::{Phase, Trace};
 #[derive(Debug)]
 pub(super) struct Tls {
     base: ClientConfig,
+    roots: RootCertStore,
     trust: Arc<Trust>,
+    own: Kept,
+}
+
+/// Whom a handshake is made with, and what the monitor says of it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Peer<'a> {
+    /// The name that its certificate must have.
+    pub(super) host: &'a str,
+    /// Whether its certificate is taken as it is.
+    pub(super) insecure: bool,
+    /// The certificates that the check brings along.
+    pub(super) own: &'a OwnCertificates,
+}
+
+impl<'a> Peer<'a> {
+    /// The server of a monitor that is no HTTP check.
+    pub(super) fn of(address: &'a HostPort, options: &'a Options) -> Self {
+        Self {
+            host: address.host_str(),
+            insecure: options.insecure,
+            own: &options.own,
+        }
+    }
 }
 
 /// Whom the agent trusts.
@@ -66,15 +93,7 @@ impl Tls {
             roots.add(root)?;
         }
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let verifier =
-            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-                .build()
-                .map_err(|error| rustls::Error::General(error.to_string()))?;
-        let trust = Arc::new(Trust {
-            verifier,
-            certificates,
-            provider: Arc::clone(&provider),
-        });
+        let trust = Arc::new(Trust::new(roots.clone(), certificates, &provider)?);
         let recorder = Recorder::new(&trust, false);
         let mut base = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
@@ -83,17 +102,39 @@ impl Tls {
             .with_no_client_auth();
         base.resumption = Resumption::disabled();
         base.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        Ok(Self { base, trust })
+        Ok(Self {
+            base,
+            roots,
+            trust,
+            own: Kept::default(),
+        })
     }
 
-    /// Makes the handshake for `host`.
+    /// Makes the handshake, to speak HTTP.
     pub(super) async fn handshake(
         &self,
         stream: TcpStream,
-        host: &str,
-        insecure: bool,
+        peer: Peer<'_>,
         trace: &mut Trace,
     ) -> Result<TlsStream<TcpStream>, Failure> {
+        let protocols = match trace.http1_only {
+            true => vec![b"http/1.1".to_vec()],
+            false => self.base.alpn_protocols.clone(),
+        };
+        self.handshake_for(protocols, stream, peer, trace).await
+    }
+
+    /// Makes the handshake, to speak one of these protocols (RFC 7301). Without any the server speaks
+    /// what it always does.
+    pub(super) async fn handshake_for(
+        &self,
+        protocols: Vec<Vec<u8>>,
+        stream: TcpStream,
+        peer: Peer<'_>,
+        trace: &mut Trace,
+    ) -> Result<TlsStream<TcpStream>, Failure> {
+        let own = self.own.read(peer.own, &self.roots, &self.trust)?;
+        let host = peer.host;
         trace.enter(Phase::Tls);
         // Literal IPv6 addresses stand in brackets in URLs, but not in certificates.
         let bare = host.trim_start_matches('[').trim_end_matches(']');
@@ -103,20 +144,24 @@ impl Tls {
         })?;
         // Small records follow each other here; none is to wait for an acknowledgement.
         let _ = stream.set_nodelay(true);
-        let recorder = Arc::new(Recorder::new(&self.trust, insecure));
+        let trust = own.trust.as_ref().unwrap_or(&self.trust);
+        let recorder = Arc::new(Recorder::new(trust, peer.insecure));
         let mut config = self.base.clone();
+        if let Some(client) = own.client {
+            config.client_auth_cert_resolver = client;
+        }
         config
             .dangerous()
             .set_certificate_verifier(Arc::<Recorder>::clone(&recorder));
-        if trace.http1_only {
-            config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        }
+        config.alpn_protocols = protocols;
         let connected = TlsConnector::from(Arc::new(config))
             .connect(name, stream)
             .await;
         let sent = recorder.sent.get().map(Vec::as_slice).unwrap_or_default();
         trace.certificate = sent.first().cloned();
         let stream = connected.map_err(|error| refused::failed(&error, bare, sent))?;
+        let validity = sent.first().and_then(certificate::validity);
+        trace.taken = trace.taken.into_iter().chain(validity).min();
         trace.leave();
         Ok(stream)
     }
@@ -186,6 +231,22 @@ fn not_its_key() -> rustls::Error {
 }
 
 impl Trust {
+    /// Trusts these authorities, and servers that show one of these certificates.
+    fn new(
+        roots: RootCertStore,
+        certificates: HashSet<CertificateDer<'static>>,
+        provider: &Arc<CryptoProvider>,
+    ) -> Result<Self, rustls::Error> {
+        let builder =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider));
+        let verifier = builder.build();
+        Ok(Self {
+            verifier: verifier.map_err(|error| rustls::Error::General(error.to_string()))?,
+            certificates,
+            provider: Arc::clone(provider),
+        })
+    }
+
     /// Judges a certificate of the store that a server shows as its own: it must be in date and
     /// for the server's name.
     fn judge_own(
@@ -193,13 +254,12 @@ impl Trust {
         name: &ServerName<'_>,
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let (begin, end) =
-            certificate::validity(certificate).ok_or(CertificateError::BadEncoding)?;
+        let validity = certificate::validity(certificate).ok_or(CertificateError::BadEncoding)?;
         let now = certificate::time(now);
-        if now < begin {
+        if now < validity.not_before {
             return Err(CertificateError::NotValidYet.into());
         }
-        if now > end {
+        if now > validity.not_after {
             return Err(CertificateError::Expired.into());
         }
         verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;

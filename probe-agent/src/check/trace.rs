@@ -5,12 +5,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
+use vigilmon_common::assertion::Verdict;
+use vigilmon_common::certificate::Validity;
 use vigilmon_common::duration;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{Observation, Phases};
 use vigilmon_runtime::clock::Stopwatch;
 
-use super::failure::Failure;
+use super::failure::{self, Failure};
 use super::pause::Ran;
 use super::tls;
 use crate::probe::Checked;
@@ -34,6 +36,8 @@ pub(super) struct Trace {
     pub(super) phases: Phases,
     pub(super) address: Option<SocketAddr>,
     pub(super) certificate: Option<CertificateDer<'static>>,
+    /// Of the certificates that were taken, those of former hops too, the one that ends first.
+    pub(super) taken: Option<Validity>,
     pub(super) status: Option<u16>,
     pub(super) redirects: Vec<String>,
     /// Whether a server wanted HTTP/1.1; then nothing else is offered for the rest of the check.
@@ -48,6 +52,7 @@ impl Trace {
             phases: Phases::default(),
             address: None,
             certificate: None,
+            taken: None,
             status: None,
             redirects: Vec::new(),
             http1_only: false,
@@ -78,6 +83,7 @@ impl Trace {
         redirects.push(to);
         *self = Self {
             redirects,
+            taken: self.taken,
             http1_only: self.http1_only,
             ..Self::begin()
         };
@@ -103,10 +109,30 @@ impl Trace {
             (None, None) => (self.timed_out(timeout), String::new()),
         };
         Err(Box::new(Checked {
-            outcome,
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
+            certificate: self.taken,
+            ..Checked::bare(outcome)
         }))
+    }
+
+    /// What is told of a check that was judged.
+    pub(super) fn judged(&self, verdict: Verdict) -> Checked {
+        let observation = match verdict.outcome {
+            Outcome::Up => None,
+            Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => {
+                Some(Box::new(Observation {
+                    assertions: verdict.assertions,
+                    ..self.observation(verdict.hint)
+                }))
+            }
+        };
+        Checked {
+            phases: self.phases,
+            observation,
+            certificate: self.taken,
+            ..Checked::bare(verdict.outcome)
+        }
     }
 
     /// The outcome of a check that did not end in time.
@@ -132,7 +158,7 @@ impl Trace {
 
     /// What the trace tells, without body and assertions.
     pub(super) fn observation(&self, hint: String) -> Observation {
-        let address = self.address.map(|address| address.to_string());
+        let address = self.address.map(failure::shown);
         Observation {
             status_code: self.status,
             address: address.unwrap_or_default(),

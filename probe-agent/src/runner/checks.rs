@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::task::Id;
+use tokio::task::{AbortHandle, Id, JoinError};
 use tracing::error;
 use vigilmon_common::id::AgentId;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
@@ -11,12 +11,16 @@ use vigilmon_common::schedule::{self, DueRun, Effect, Now, Ticket};
 use vigilmon_common::session::agent;
 use vigilmon_common::session::messages::{Gap, GapReason};
 use vigilmon_common::time::Time;
+use vigilmon_runtime::clock;
 
 use super::Runner;
 use crate::probe::{Checked, Probe};
 
 /// A probe ends by itself within its timeout; one that has not by so much more never will.
 const OVERTIME: Duration = Duration::from_secs(2);
+/// How often such checks are looked for. This timer also keeps those of checks cheap: tokio makes a
+/// system call for each timer that is earlier than all that it had, and theirs are later than this.
+pub(super) const OVERDUE_EVERY: Duration = Duration::from_millis(200);
 
 /// The coordinator knows who speaks; it fills this in.
 const NO_AGENT: AgentId = AgentId::from_bytes([0; 16]);
@@ -28,6 +32,7 @@ pub(super) struct Underway {
     ticket: Ticket,
     /// When it was told to start.
     told: Now,
+    task: AbortHandle,
 }
 
 /// A check that was made, timed by its own task: neither waiting for a thread before it nor for
@@ -38,6 +43,9 @@ pub(super) struct Made {
     started: Now,
     took: Duration,
 }
+
+/// How the task of a check ended.
+pub(super) type Ended = Result<(Id, Made), JoinError>;
 
 impl<P: Probe> Runner<P> {
     /// Tells the scheduler, and does what it wants.
@@ -90,11 +98,7 @@ impl<P: Probe> Runner<P> {
         let (spec, timeout) = (run.check.clone(), run.timeout);
         let task = self.checks.spawn(async move {
             let started = clock.now();
-            let check = probe.check(&spec, timeout);
-            let checked = match tokio::time::timeout(timeout + OVERTIME, check).await {
-                Ok(checked) => checked,
-                Err(_) => Checked::bare(Outcome::Inconclusive(broken("the check did not end"))),
-            };
+            let checked = probe.check(&spec, timeout).await;
             let took = clock.now().monotonic.saturating_sub(started.monotonic);
             Made {
                 checked,
@@ -102,21 +106,48 @@ impl<P: Probe> Runner<P> {
                 took,
             }
         });
-        let underway = Underway { run, ticket, told };
-        self.underway.insert(task.id(), underway);
+        let underway = Underway {
+            run,
+            ticket,
+            told,
+            task,
+        };
+        self.underway.insert(underway.task.id(), underway);
     }
 
-    /// A check has ended; `None`: its task broke.
-    pub(super) fn checked(&mut self, id: Id, made: Option<Made>) {
+    /// Ends checks that did not end by themselves long after they should have.
+    pub(super) fn end_overdue(&mut self) {
+        let next = clock::by_timers() + OVERDUE_EVERY;
+        self.overdue.as_mut().reset(next);
+        let now = self.clock.now().monotonic;
+        for underway in self.underway.values() {
+            if now >= underway.told.monotonic + underway.run.timeout + OVERTIME {
+                underway.task.abort();
+            }
+        }
+    }
+
+    /// A check has ended, or its task broke or was ended.
+    pub(super) fn checked(&mut self, ended: Ended) {
+        let id = match &ended {
+            Ok((id, _)) => *id,
+            Err(error) => error.id(),
+        };
         let Some(mut underway) = self.underway.remove(&id) else {
             return;
         };
-        let made = made.unwrap_or_else(|| {
-            error!(monitor = %underway.run.monitor, "a check broke");
+        let made = ended.map(|(_, made)| made).unwrap_or_else(|error| {
+            let text = if error.is_cancelled() {
+                "the check did not end"
+            } else {
+                error!(monitor = %underway.run.monitor, "a check broke");
+                "the check broke"
+            };
+            let now = self.clock.now().monotonic;
             Made {
-                checked: Checked::bare(Outcome::Inconclusive(broken("the check broke"))),
+                checked: Checked::bare(Outcome::Inconclusive(broken(text))),
                 started: underway.told,
-                took: Duration::ZERO,
+                took: now.saturating_sub(underway.told.monotonic),
             }
         });
         let waited = made
@@ -124,7 +155,8 @@ impl<P: Probe> Runner<P> {
             .monotonic
             .saturating_sub(underway.told.monotonic);
         underway.run.lateness += waited;
-        self.tell(&underway.run, made.started.wall, made.took, made.checked);
+        let took = made.checked.took.unwrap_or(made.took);
+        self.tell(&underway.run, made.started.wall, took, made.checked);
         self.schedule(schedule::Input::Finished(underway.ticket));
     }
 
@@ -142,6 +174,7 @@ impl<P: Probe> Runner<P> {
             outcome: checked.outcome,
             phases: checked.phases,
             observation: checked.observation,
+            certificate: checked.certificate,
         };
         let input = match run.run {
             Run::Asked { nonce, .. } if run.answer_only => agent::Input::Answered {

@@ -182,6 +182,22 @@ async fn a_check_that_breaks_is_the_agents_fault_and_the_agent_goes_on() {
 }
 
 #[tokio::test]
+async fn a_check_that_does_not_end_is_the_agents_fault() {
+    let mut fake = Fake::start().await;
+    let (agent, _supervisor) = start(&fake, TOKEN);
+    let mut session = fake.session().await;
+    session.welcome(Sync::Snapshot).await;
+    let mut hanging = monitor(1, "https://hanging.example/");
+    Arc::make_mut(&mut hanging.check).timeout = Duration::from_millis(100);
+    session.assign(vec![hanging.into()]).await;
+    let result = session.result().await;
+    assert_eq!(result.outcome, i32::from(v1::Outcome::Inconclusive));
+    assert_eq!(result.reason.unwrap().text, "the check did not end");
+    session.ack(1).await;
+    assert!(agent.stop().await);
+}
+
+#[tokio::test]
 async fn a_target_by_a_denied_address_is_rejected_by_name() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);

@@ -136,6 +136,7 @@ pub fn heartbeat_to_wire(
         slug: slug(heartbeat.spec.name.as_str()),
         former_slug: String::new(),
         unheard: None,
+        uptime: Vec::new(),
     }
 }
 

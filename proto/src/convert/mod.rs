@@ -23,6 +23,8 @@ pub mod result;
 pub mod route;
 pub mod session;
 pub mod spec;
+pub mod status_page;
+pub mod uptime;
 
 /// A message that cannot be used; nothing of it was.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]

@@ -88,24 +88,35 @@ pub fn edited(
     problems.or(draft)
 }
 
-/// A stored monitor as somebody would give it, secrets and all. What follows from other fields by
-/// default is absent, so that it follows them still after an edit.
+/// A stored monitor as somebody would give it, secrets and all.
 fn open_to_wire(spec: &MonitorSpec) -> v1::Monitor {
-    let mut kind = kind_to_wire(&spec.kind);
-    if let (WireKind::Http(wire), Some(http)) = (&mut kind, spec.kind.http())
-        && http.follow_redirects == HttpSpec::default_redirects(&http.expect_status)
-    {
-        wire.follow_redirects = None;
-    }
     let mut wire = spec_to_wire(spec, &|_| None);
-    if spec.timeout == default_timeout(spec.interval) {
-        wire.timeout = None;
-    }
-    wire.kind = Some(kind);
+    wire.kind = Some(kind_to_wire(&spec.kind));
+    leave_open(&mut wire, spec);
     v1::Monitor {
         name: spec.name.to_string(),
         spec: Some(wire),
         ..v1::Monitor::default()
+    }
+}
+
+/// A stored monitor as somebody would give it, to be edited: secrets are masked, channels are ids.
+#[must_use]
+pub fn spec_to_edit(spec: &MonitorSpec) -> v1::MonitorSpec {
+    let mut wire = spec_to_wire(spec, &|_| None);
+    leave_open(&mut wire, spec);
+    wire
+}
+
+/// Takes out what follows from other fields by default, so that it follows them still after an edit.
+fn leave_open(wire: &mut v1::MonitorSpec, spec: &MonitorSpec) {
+    if let (Some(WireKind::Http(wire)), Some(http)) = (&mut wire.kind, spec.kind.http())
+        && http.follow_redirects == HttpSpec::default_redirects(&http.expect_status)
+    {
+        wire.follow_redirects = None;
+    }
+    if spec.timeout == default_timeout(spec.interval) {
+        wire.timeout = None;
     }
 }
 
@@ -130,6 +141,7 @@ pub fn monitor_to_wire(
         update_time: Some(timestamp(monitor.updated_at)),
         state: view.map(|view| state_to_wire(monitor.id, &monitor.spec, view)),
         unheard: None,
+        uptime: Vec::new(),
     }
 }
 
@@ -168,6 +180,7 @@ pub fn state_to_wire(monitor: MonitorId, spec: &MonitorSpec, view: &View) -> v1:
         regions: view.regions.iter().map(region_to_wire).collect(),
         incident: view.incident.map(|id| id.to_string()).unwrap_or_default(),
         failing_since: view.failing_since.map(timestamp),
+        certificate_expire_time: view.certificate_expires_at.map(timestamp),
     }
 }
 

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::certificate::Validity;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Meaning;
 use vigilmon_common::outcome::OutcomeKind;
@@ -39,6 +40,12 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
             .observation
             .as_deref()
             .map(|seen| Box::new(seen.into())),
+        certificate: result
+            .certificate
+            .map(|certificate| v1::CertificateValidity {
+                not_before_s: certificate.not_before.as_millis().div_euclid(1000),
+                not_after_s: certificate.not_after.as_millis().div_euclid(1000),
+            }),
     }
 }
 
@@ -76,6 +83,10 @@ pub fn result_from_wire(
         outcome: outcome_from_wire("Result", wire.outcome, wire.reason)?,
         phases: wire.phases.map(Into::into).unwrap_or_default(),
         observation,
+        certificate: wire.certificate.map(|certificate| Validity {
+            not_before: Time::from_secs(certificate.not_before_s),
+            not_after: Time::from_secs(certificate.not_after_s),
+        }),
     })
 }
 

@@ -1,11 +1,15 @@
-//! Who hears of a monitor, as the public API explains it.
+//! Routes that come, and who hears of a monitor, as the public API explains it.
 
 use vigilmon_common::id::{ChannelId, RouteId};
+use vigilmon_common::incident::Scope;
 use vigilmon_common::notify::explain::{By, Explanation, Heard, Passed};
+use vigilmon_common::notify::route::{RouteDraft, StepDraft};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::Unheard;
+use vigilmon_common::problem::Problems;
 
-use super::duration;
+use super::monitor::severity_from_wire;
+use super::{duration, span};
 use crate::v1;
 
 /// Most names of those that nobody hears of in one answer.
@@ -30,6 +34,7 @@ pub fn explanation_to_wire(one: &Explanation, routing: &Routing) -> v1::RouteExp
         severity: v1::Severity::from(one.severity).into(),
         heard: one.heard.iter().map(|h| heard(h, routing)).collect(),
         passed: one.passed.iter().map(|p| passed(p, routing)).collect(),
+        event: one.warning.unwrap_or_default().to_owned(),
     }
 }
 
@@ -79,4 +84,55 @@ fn channel_name(id: ChannelId, routing: &Routing) -> String {
 fn route_name(id: RouteId, routing: &Routing) -> String {
     let route = routing.routes.get(&id);
     route.map_or_else(|| id.to_string(), |r| r.name.to_string())
+}
+
+/// The draft that came. What has no form in a draft is noted.
+#[must_use]
+pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
+    let mut severity = Vec::new();
+    for one in &wire.severities {
+        match severity_from_wire("severity", *one, problems) {
+            Some(word) => severity.push(word),
+            None if *one == 0 => problems.add("severity", "an empty value", "leave it out"),
+            None => {}
+        }
+    }
+    let mut scopes = Vec::new();
+    for one in &wire.scopes {
+        match v1::Scope::try_from(*one)
+            .ok()
+            .and_then(|scope| Scope::try_from(scope).ok())
+        {
+            Some(scope) => scopes.push(scope.to_string()),
+            None => {
+                let message = format!("this version does not know the value {one}");
+                problems.add("scope", message, "give global or regional");
+            }
+        }
+    }
+    let then = steps(wire.then, problems);
+    RouteDraft {
+        name: wire.name,
+        severity,
+        labels: wire.labels.into_iter().collect(),
+        monitors: wire.monitors,
+        events: wire.events,
+        scopes,
+        to: wire.to,
+        then,
+    }
+}
+
+fn steps(wire: Vec<v1::RouteStep>, problems: &mut Problems) -> Vec<StepDraft> {
+    let mut step = |step: v1::RouteStep| {
+        let after = step.after.as_ref().and_then(span);
+        if after.is_none() {
+            problems.add("then", "a step without a time", "give `after`, such as 5m");
+        }
+        StepDraft {
+            after: after.unwrap_or_default(),
+            to: step.to,
+        }
+    };
+    wire.into_iter().map(&mut step).collect()
 }

@@ -8,14 +8,16 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use vigilmon_common::monitor::http::{HttpDraft, HttpSpec, IpFamily};
-use vigilmon_common::monitor::{Kind, KindDraft};
+use vigilmon_common::monitor::http::{DegradedLatency, HttpDraft, HttpSpec, IpFamily};
+use vigilmon_common::monitor::{Kind, KindDraft, OwnCertificates, OwnCertificatesDraft};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
 use super::{duration, span};
 use crate::v1::monitor_spec::Kind as WireKind;
 use crate::{store, v1};
+
+mod check;
 
 /// What stands in place of a secret.
 pub const MASK: &str = "…";
@@ -51,6 +53,11 @@ carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
 pub fn kind_to_wire(kind: &Kind) -> WireKind {
     match kind {
         Kind::Http(http) => WireKind::Http(http_to_wire(http)),
+        Kind::Tcp(tcp) => WireKind::Check(check::tcp_to_wire(tcp)),
+        Kind::Tls(tls) => WireKind::Check(check::tls_to_wire(tls)),
+        Kind::Ping(ping) => WireKind::Check(check::ping_to_wire(ping)),
+        Kind::Dns(dns) => WireKind::Check(check::dns_to_wire(dns)),
+        Kind::Grpc(grpc) => WireKind::Check(check::grpc_to_wire(grpc)),
     }
 }
 
@@ -58,6 +65,13 @@ pub fn kind_to_wire(kind: &Kind) -> WireKind {
 pub(super) fn kind_to_wire_masked(kind: &Kind) -> WireKind {
     match kind {
         Kind::Http(http) => WireKind::Http(http_to_wire_masked(http)),
+        Kind::Tcp(_) | Kind::Tls(_) | Kind::Ping(_) | Kind::Dns(_) | Kind::Grpc(_) => {
+            let mut wire = kind_to_wire(kind);
+            if let WireKind::Check(check) = &mut wire {
+                mask(&mut check.client_key);
+            }
+            wire
+        }
     }
 }
 
@@ -67,7 +81,7 @@ pub(super) fn kind_to_wire_masked(kind: &Kind) -> WireKind {
 pub fn kind_draft_from_wire(wire: &WireKind, problems: &mut Problems) -> Option<KindDraft> {
     match wire {
         WireKind::Http(http) => Some(http_draft_from_wire(http, problems).into()),
-        WireKind::Check(v1::CheckKind {}) => None,
+        WireKind::Check(check) => check::draft_from_wire(check, problems),
     }
 }
 
@@ -77,13 +91,20 @@ pub(super) fn keep_secrets_of_kind(
     stored: Option<&Kind>,
     problems: &mut Problems,
 ) {
-    match draft {
-        KindDraft::Http(http) => keep_secrets(http, stored.and_then(Kind::http), problems),
+    if let KindDraft::Http(http) = draft {
+        keep_secrets(http, stored.and_then(Kind::http), problems);
+    }
+    let key = draft.own_certificates().and_then(|own| own.key.as_mut());
+    if let Some(key) = key.filter(|key| key.expose() == MASK) {
+        let own = stored.and_then(|stored| stored.own_certificates());
+        match own.and_then(|own| own.client.as_ref()) {
+            Some(client) => *key = client.key.clone(),
+            None => unknown("client_key", problems),
+        }
     }
 }
 
 fn http_to_wire(spec: &HttpSpec) -> v1::HttpSpec {
-    let degraded = spec.degraded_latency.iter();
     v1::HttpSpec {
         url: spec.url.to_string(),
         method: spec.method.as_str().to_owned(),
@@ -104,10 +125,7 @@ fn http_to_wire(spec: &HttpSpec) -> v1::HttpSpec {
             .map(|h| header(&h.name, &h.value))
             .collect(),
         max_latency: spec.max_latency.map(duration),
-        degraded_latency: degraded
-            .flat_map(|d| std::iter::once(d.warning).chain(d.critical))
-            .map(duration)
-            .collect(),
+        degraded_latency: thresholds_to_wire(spec.degraded_latency),
         follow_redirects: Some(spec.follow_redirects),
         insecure: spec.insecure,
         basic: spec.basic.as_ref().map(|basic| v1::BasicAuth {
@@ -119,13 +137,12 @@ fn http_to_wire(spec: &HttpSpec) -> v1::HttpSpec {
             .as_ref()
             .map(|b| b.expose().to_owned())
             .unwrap_or_default(),
-        ip: match spec.ip {
-            IpFamily::Any => v1::IpVersion::Unspecified,
-            IpFamily::V4 => v1::IpVersion::IpVersion4,
-            IpFamily::V6 => v1::IpVersion::IpVersion6,
-        }
-        .into(),
+        ip: ip_to_wire(spec.ip),
         connect_to: spec.connect_to.map(|to| to.to_string()).unwrap_or_default(),
+        cert_warn: spans_to_wire(spec.cert_warn.given()),
+        tls_ca: spec.own.authorities.clone().unwrap_or_default(),
+        client_cert: client_cert(&spec.own),
+        client_key: client_key(&spec.own),
     }
 }
 
@@ -140,9 +157,8 @@ pub(super) fn http_to_wire_masked(spec: &HttpSpec) -> v1::HttpSpec {
     if let Some(basic) = &mut wire.basic {
         MASK.clone_into(&mut basic.password);
     }
-    if !wire.bearer.is_empty() {
-        MASK.clone_into(&mut wire.bearer);
-    }
+    mask(&mut wire.bearer);
+    mask(&mut wire.client_key);
     wire
 }
 
@@ -188,17 +204,14 @@ pub(super) fn http_draft_from_wire(wire: &v1::HttpSpec, problems: &mut Problems)
             format!("{}:{}", basic.user, basic.password).into()
         }),
         bearer: text(&wire.bearer).map(Into::into),
-        ip: match v1::IpVersion::try_from(wire.ip) {
-            Ok(v1::IpVersion::Unspecified) => None,
-            Ok(v1::IpVersion::IpVersion4) => Some(IpFamily::V4.as_str().to_owned()),
-            Ok(v1::IpVersion::IpVersion6) => Some(IpFamily::V6.as_str().to_owned()),
-            Err(_) => {
-                let message = format!("this version does not know the value {}", wire.ip);
-                problems.add("ip", message, "leave it out, or give 4 or 6");
-                None
-            }
-        },
+        ip: ip_from_wire(wire.ip, problems),
         connect_to: text(&wire.connect_to),
+        cert_warn: spans("cert_warn", &wire.cert_warn, problems),
+        own: OwnCertificatesDraft {
+            authorities: text(&wire.tls_ca),
+            certificate: text(&wire.client_cert),
+            key: text(&wire.client_key).map(Into::into),
+        },
     }
 }
 
@@ -207,19 +220,18 @@ pub(super) fn keep_secrets(
     stored: Option<&HttpSpec>,
     problems: &mut Problems,
 ) {
-    let mut unknown = |field: &str| {
-        problems.add(
-            field,
-            "`…` stands for a value that is not stored",
-            "give the value",
-        );
-    };
     if let Some(url) = draft.url.as_mut().filter(|url| url.contains(MASK)) {
         match stored.filter(|stored| redact::url(&stored.url) == *url) {
             Some(stored) => *url = stored.url.to_string(),
-            None => unknown("url"),
+            // The rest of it was changed: nobody can say what the hidden part would be then.
+            None => problems.add(
+                "url",
+                "`…` stands for a value that is not stored for this URL",
+                "type the value again",
+            ),
         }
     }
+    let mut unknown = |field: &str| unknown(field, problems);
     // Of headers with one name, the n-th stands for the n-th stored.
     let mut left: Vec<_> = stored.iter().flat_map(|stored| &stored.headers).collect();
     for text in draft.header.iter_mut().flatten() {
@@ -252,6 +264,64 @@ pub(super) fn keep_secrets(
         match stored.and_then(|s| s.bearer.clone()) {
             Some(kept) => *bearer = kept,
             None => unknown("bearer"),
+        }
+    }
+}
+
+fn unknown(field: &str, problems: &mut Problems) {
+    let message = "`…` stands for a value that is not stored";
+    problems.add(field, message, "give the value");
+}
+
+/// Puts `…` in place of a secret, where there is one.
+fn mask(secret: &mut String) {
+    if !secret.is_empty() {
+        MASK.clone_into(secret);
+    }
+}
+
+fn client_cert(own: &OwnCertificates) -> String {
+    let client = own.client.as_ref();
+    client
+        .map(|client| client.certificate.clone())
+        .unwrap_or_default()
+}
+
+fn client_key(own: &OwnCertificates) -> String {
+    let client = own.client.as_ref();
+    client
+        .map(|client| client.key.expose().to_owned())
+        .unwrap_or_default()
+}
+
+fn thresholds_to_wire(degraded: Option<DegradedLatency>) -> Vec<prost_types::Duration> {
+    let spans = degraded.into_iter();
+    let spans = spans.flat_map(|d| std::iter::once(d.warning).chain(d.critical));
+    spans.map(duration).collect()
+}
+
+fn spans_to_wire(spans: Vec<Duration>) -> Vec<prost_types::Duration> {
+    spans.into_iter().map(duration).collect()
+}
+
+fn ip_to_wire(ip: IpFamily) -> i32 {
+    match ip {
+        IpFamily::Any => v1::IpVersion::Unspecified,
+        IpFamily::V4 => v1::IpVersion::IpVersion4,
+        IpFamily::V6 => v1::IpVersion::IpVersion6,
+    }
+    .into()
+}
+
+fn ip_from_wire(wire: i32, problems: &mut Problems) -> Option<String> {
+    match v1::IpVersion::try_from(wire) {
+        Ok(v1::IpVersion::Unspecified) => None,
+        Ok(v1::IpVersion::IpVersion4) => Some(IpFamily::V4.as_str().to_owned()),
+        Ok(v1::IpVersion::IpVersion6) => Some(IpFamily::V6.as_str().to_owned()),
+        Err(_) => {
+            let message = format!("this version does not know the value {wire}");
+            problems.add("ip", message, "leave it out, or give 4 or 6");
+            None
         }
     }
 }

@@ -72,6 +72,7 @@ fn a_result(outcome: Outcome) -> CheckResult {
         outcome,
         phases: Phases::default(),
         observation: None,
+        certificate: None,
     }
 }
 

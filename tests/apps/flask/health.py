@@ -20,7 +20,9 @@ Answer = tuple[dict[str, Any], int]
 
 
 def ask_database() -> None:
-    db.session.execute(text("SELECT 1"))
+    # Given back before the answer: a session's end, which may fail too, comes after it.
+    with db.engine.connect() as connection:
+        connection.execute(text("SELECT 1"))
 
 
 def ask_cache() -> None:

@@ -7,11 +7,15 @@ mod alerts;
 mod api;
 mod apply;
 mod burst;
+mod checks;
 mod first;
 mod heartbeats;
 mod pages;
 mod results;
+mod status_page;
+mod summaries;
 mod system;
+mod uptime;
 mod usage;
 mod wrk;
 
@@ -21,12 +25,15 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 6] = [
+    let figures: [(&str, fn()); 9] = [
         ("first", first::print),
         ("alerts", alerts::print),
+        ("checks", checks::print),
         ("results", results::print),
         ("apply", apply::print),
         ("heartbeats", heartbeats::print),
+        ("uptime", uptime::print),
+        ("status", status_page::print),
         ("system", system::print),
     ];
     for (name, print) in figures {

@@ -15,6 +15,24 @@ const ASKED: usize = 300;
 const PAGES: [&str; 4] = ["/", "/?q=load-99", "/incidents", "/monitors/load-1"];
 
 pub(crate) fn report(up: &Up) {
+    for page in PAGES {
+        let (took, bytes) = ask(up, page);
+        println!(
+            "  page {page:<18} p50 {:>5.1} ms, p99 {:>5.1} ms, {:>5.1} kB   (target of `/`: p99 < 50 ms)",
+            ms(took[ASKED / 2]),
+            ms(took[ASKED * 99 / 100]),
+            bytes as f64 / 1000.0
+        );
+    }
+}
+
+/// How long a page takes at the median.
+pub(crate) fn median(up: &Up, page: &str) -> Duration {
+    ask(up, page).0[ASKED / 2]
+}
+
+/// How long a page took each time, the shortest first, and its bytes.
+fn ask(up: &Up, page: &str) -> (Vec<Duration>, usize) {
     wait_for(async {
         let client = reqwest::Client::builder()
             .no_proxy()
@@ -22,28 +40,21 @@ pub(crate) fn report(up: &Up) {
             .build()
             .expect("a client can be made");
         let cookie = sign_in(&client, up).await;
-        for page in PAGES {
-            let mut took = Vec::with_capacity(ASKED);
-            let mut bytes = 0;
-            for _ in 0..ASKED {
-                let start = Instant::now();
-                let request = client
-                    .get(up.url(page))
-                    .header(header::COOKIE, cookie.as_str());
-                let answer = request.send().await.expect("it is served");
-                assert_eq!(answer.status(), 200, "{page}");
-                bytes = answer.bytes().await.expect("it is whole").len();
-                took.push(start.elapsed());
-            }
-            took.sort();
-            println!(
-                "  page {page:<18} p50 {:>5.1} ms, p99 {:>5.1} ms, {:>5.1} kB   (target of `/`: p99 < 50 ms)",
-                ms(took[ASKED / 2]),
-                ms(took[ASKED * 99 / 100]),
-                bytes as f64 / 1000.0
-            );
+        let mut took = Vec::with_capacity(ASKED);
+        let mut bytes = 0;
+        for _ in 0..ASKED {
+            let start = Instant::now();
+            let request = client
+                .get(up.url(page))
+                .header(header::COOKIE, cookie.as_str());
+            let answer = request.send().await.expect("it is served");
+            assert_eq!(answer.status(), 200, "{page}");
+            bytes = answer.bytes().await.expect("it is whole").len();
+            took.push(start.elapsed());
         }
-    });
+        took.sort();
+        (took, bytes)
+    })
 }
 
 fn ms(took: Duration) -> f64 {

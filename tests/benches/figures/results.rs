@@ -18,14 +18,20 @@ use vigilmon_tests::background::wait_for;
 use vigilmon_tests::up::{Options, Up};
 
 use crate::api::{self, authorised};
+use crate::summaries;
 use crate::usage::cpu;
 
 const REGION: &str = "load";
 const MONITORS: usize = 1000;
 const BATCH: usize = 64;
-const SPAN: Duration = Duration::from_secs(10);
-/// Results a second, one pace after the other.
-const PACES: [u64; 3] = [10_000, 30_000, 60_000];
+/// Results a second, one pace after the other: for how many seconds, and how many a CPU-second should
+/// take in. Slow ones take longer, since the system accounts hundredths of a second.
+const PACES: [(u64, u64, u32); 4] = [
+    (1_000, 40, 150_000),
+    (10_000, 10, 300_000),
+    (30_000, 10, 300_000),
+    (60_000, 10, 300_000),
+];
 /// How often the sender looks at the clock.
 const TICK: Duration = Duration::from_millis(2);
 
@@ -40,22 +46,26 @@ pub(crate) fn print() {
         .to_owned();
     let coordinator = up.process().id();
     println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH}):");
+    let mut taken_in = 0.0;
     wait_for(async {
         let channel = api::connect(&up).await;
         add_monitors(&up, channel.clone()).await;
         let mut agent = Agent::join(channel, &token).await;
-        for pace in PACES {
+        for (pace, seconds, target) in PACES {
             let before = cpu(coordinator);
             let start = Instant::now();
-            let acked = agent.run(pace, SPAN).await;
+            let acked = agent.run(pace, Duration::from_secs(seconds)).await;
             let (spent, took) = (cpu(coordinator) - before, start.elapsed().as_secs_f64());
+            taken_in = acked as f64 / spent;
             println!(
-                "  {pace:>6}/s asked, {:>6.0}/s acked: {:>8.0} per CPU-second   (target >= 300000)",
+                "  {pace:>6}/s asked, {:>6.0}/s acked: {:>8.0} per CPU-second   (target >= {target})",
                 acked as f64 / took,
-                acked as f64 / spent,
+                taken_in,
             );
         }
     });
+    drop(up);
+    summaries::print(taken_in);
 }
 
 async fn add_monitors(up: &Up, channel: Channel) {

@@ -7,7 +7,16 @@ const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Seconds of CPU that a process has used.
 pub(crate) fn cpu(process: u32) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect("it runs");
+    spent(&format!("/proc/{process}/stat"))
+}
+
+/// Seconds of CPU that the thread which asks has used.
+pub(crate) fn cpu_of_thread() -> f64 {
+    spent("/proc/thread-self/stat")
+}
+
+fn spent(stat: &str) -> f64 {
+    let stat = fs::read_to_string(stat).expect("it runs");
     let (_, fields) = stat.rsplit_once(") ").expect("its name is in parentheses");
     let ticks = |field: usize| {
         let text = fields.split(' ').nth(field).expect("the system writes it");

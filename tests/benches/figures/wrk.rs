@@ -37,6 +37,8 @@ impl Load {
         wrk.args(["--threads", THREADS])
             .args(["--connections", &connections.to_string()])
             .args(["--duration", &format!("{}s", span.as_secs())])
+            // As browsers ask.
+            .args(["--header", "accept-encoding: gzip"])
             .arg("--script")
             .arg(script)
             .arg(up.url("/"))

@@ -68,7 +68,7 @@ fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
     assert_eq!(code, 0, "{said}");
     assert!(
         said.contains(
-            "restored 3 monitors, 0 heartbeats, 2 channels, 1 route and 1 open incident "
+            "restored 3 monitors, 0 heartbeats, 2 channels, 1 route, 0 status pages and 1 open incident "
         ),
         "{said}"
     );

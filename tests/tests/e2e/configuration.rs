@@ -69,7 +69,8 @@ fn fits_the_schema(schema: &Path, document: &Path) {
 
 #[test]
 fn the_examples_of_the_documentation_are_applied_and_change_nothing_twice() {
-    let up = Up::start(&Options::new());
+    // Without agents: the hosts that the examples name are not ours to check.
+    let up = Up::start(&Options::coordinator().env("VIGILMON_REGIONS", &up::REGIONS.join(",")));
     let cli = up.cli();
     let secrets = [
         ("HOOK_URL", "https://hooks.example.com/hunter2"),

@@ -2,6 +2,7 @@
 //! against what each command really prints.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 
 use http::HeaderMap;
@@ -35,7 +36,8 @@ impl Documented {
         let text = page(PAGE);
         let (_, text) = text.split_once("\n## The fields of").expect("the section");
         let mut all = Self::default();
-        let mut object = String::new();
+        // Objects that have the same fields stand in one row.
+        let mut objects = Vec::new();
         for line in text.lines().filter(|line| line.starts_with('|')) {
             let line = line.replace("\\|", "/");
             let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
@@ -48,13 +50,14 @@ impl Documented {
                 }
                 [name, fields, kind, _] if fields.starts_with('`') => {
                     if !name.is_empty() {
-                        name.clone_into(&mut object);
+                        objects = name.split(", ").map(str::to_owned).collect();
                     }
                     let fields = quoted(fields).map(|field| (field.to_owned(), kind.to_owned()));
-                    all.objects
-                        .entry(object.clone())
-                        .or_default()
-                        .extend(fields);
+                    let fields: Vec<_> = fields.collect();
+                    for object in &objects {
+                        let known = all.objects.entry(object.clone()).or_default();
+                        known.extend(fields.clone());
+                    }
                 }
                 _ => {}
             }
@@ -198,6 +201,20 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     let url = target.url();
     let add = ["monitor", "add", "site", "--http", &url, "--every", "1s"];
     run(&[&add[..], &["--label", "team=web", "--notify", HOOK]].concat());
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = port.local_addr().unwrap().to_string();
+    let name_server = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let name_server = name_server.local_addr().unwrap().to_string();
+    for kind in [
+        &["--tcp", &port][..],
+        &["--tls", &port],
+        &["--ping", "127.0.0.1"],
+        &["--dns", "example.com", "--server", &name_server],
+        &["--grpc", &port],
+    ] {
+        run(&[&["monitor", "add", "other"], kind].concat());
+        run(&["monitor", "remove", "other"]);
+    }
     scene.wait_for_status("site", "up");
     for line in [
         "monitor show site",
@@ -217,6 +234,12 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "route edit web --label team=web",
         "route explain site",
         "route list",
+        "status-page add acme --title Acme --monitors site,job",
+        "status-page edit acme --language de",
+        "status-page list",
+        "status-page post acme --status resolved --text well",
+        "status-page show acme",
+        "status-page post acme --remove 1",
         "channel show hook",
         "channel list",
         "region add sa-east",
@@ -250,6 +273,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     run(&["monitor", "list"]);
     run(&["monitor", "results", "site"]);
     run(&["incident", "list"]);
+    run(&["uptime"]);
     run(&["incident", "ack", incident, "--note", "on it"]);
     run(&["incident", "comment", incident, "still"]);
     run(&["incident", "show", incident]);
@@ -292,6 +316,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     for line in [
         "monitor remove applied",
         "heartbeat remove job",
+        "status-page remove acme",
         "route remove web",
         "channel remove spare",
         "region remove sa-east",

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use vigilmon_tests::background;
 use vigilmon_tests::cli::{Cli, run_without_context};
@@ -87,6 +87,13 @@ fn a_data_folder_of_format_1_opens_whole() {
     same_settings(&said, &cli);
     same_objects(&said["heartbeats"], &cli.rows(&["heartbeat", "list"]));
     same_objects(&said["incidents"], &cli.rows(&["incident", "list"]));
+    // Nobody noted then what was observed: there are outages, and no figure.
+    let day = ["--since", "2026-12-17", "--until", "2026-12-17 20:33"];
+    let api = &cli.rows(&[&["uptime", "api"], &day[..]].concat())[0];
+    assert_eq!(
+        (&api["outages"], &api["uptime_percent"]),
+        (&json!(2), &Value::Null)
+    );
     for (incident, why) in said["why"].as_object().unwrap() {
         assert_eq!(
             cli.ok(&["incident", "why", incident]),

@@ -132,7 +132,11 @@ const OTHERS: &[Refused] = &[
     (
         &["route", "add", "r", "--to", "c", "--event", "reminder"],
         1,
-        &["event", "reminder", "opened, updated, resolved, system"],
+        &[
+            "event",
+            "reminder",
+            "opened, updated, resolved, degraded, certificate_expiring, system",
+        ],
     ),
     (
         &["route", "add", "r", "--to", "c", "--then", "5m"],

@@ -147,7 +147,7 @@ fn sixty_failing_checks_make_one_message_a_channel() {
 }
 
 #[test]
-fn what_is_slow_is_degraded_and_wakes_nobody() {
+fn what_is_slow_is_degraded_and_opens_no_incident() {
     let scene = Scene::start();
     let target = Target::start();
     let limits = ["--degraded-latency", "200ms,800ms"];
@@ -164,7 +164,7 @@ fn what_is_slow_is_degraded_and_wakes_nobody() {
     assert_eq!(slow.unwrap()["reason"]["code"], "latency");
     target.behave(Behaviour::well());
     scene.wait_for_status("site", "up");
-    assert_eq!(scene.messages(), 0);
+    assert_eq!(scene.told("site"), ["monitor.degraded"]);
     assert_eq!(scene.cli.rows(&["incident", "list"]).len(), 0);
 }
 

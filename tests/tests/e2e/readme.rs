@@ -162,6 +162,15 @@ fn ones_own_site_takes_three_commands() {
     assert_eq!(api["interval_seconds"], 30);
     let channels = newcomer.json(&["channel", "list"]);
     assert_eq!(channels[0]["kind"], "slack");
+
+    newcomer.reader.types(&section("Watch your jobs", "sh")[0]);
+    let url = newcomer
+        .reader
+        .types(&section("Show your customers", "sh").concat());
+    let page = background::get(url.trim()).unwrap().body;
+    for shown in ["Acme Cloud", "Public API", "Nightly import"] {
+        assert!(page.contains(shown), "{shown} is not in {page}");
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;
+use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue};
 use serde_json::Value;
@@ -186,7 +187,19 @@ fn messages_have_the_shape_that_the_page_shows() {
     assert_eq!(background::get(&url).unwrap().status, 200);
     let missed = scene.wait_for("incident.opened", "nightly_cleanup");
 
-    let sent = [opened, updated, resolved, missed, test];
+    let slow = Target::start();
+    slow.behave(Behaviour {
+        after: Duration::from_millis(50),
+        ..Behaviour::well()
+    });
+    let labelled = ["--label", "team=web", "--degraded-latency", "20ms"];
+    let add = ["monitor", "add", "slow", "--every", "1s", "--http"];
+    scene
+        .cli
+        .ok(&[&add[..], &[&slow.url()], &labelled].concat());
+    let degraded = scene.wait_for("monitor.degraded", "slow");
+
+    let sent = [opened, updated, resolved, missed, test, degraded];
     let shown: Vec<Value> = blocks(PAGE, "json")
         .iter()
         .map(|block| serde_json::from_str(block).unwrap())

@@ -32,17 +32,18 @@ const ARROWS: &[(&str, &[&str])] = &[
 
 /// All that the domain core may know of the world.
 const CORE_MAY_USE: &[&str] = &[
+    "base64",
     "icu_normalizer",
     "icu_properties",
     "ipnet",
     "jiff",
     "percent-encoding",
     "regex",
+    "rustls-pki-types",
     "serde",
     "serde_json",
     "serde_json_path",
     "sha2",
-    "sketches-ddsketch",
     "thiserror",
     "url",
     "uuid",
@@ -57,6 +58,7 @@ const CORE_NEVER: &[&str] = &[
 const PARTS: &[(&str, &[&str])] = &[
     ("grpc", &["app", "http", "notify"]),
     ("http", &["app", "grpc", "notify"]),
+    ("channels", &["app", "grpc", "http", "notify"]),
     ("notify", &["app", "engine", "grpc", "http"]),
     ("store", &["app", "engine", "grpc", "http", "notify"]),
     ("smtp", &["app", "engine", "grpc", "http", "notify"]),

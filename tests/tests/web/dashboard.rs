@@ -5,6 +5,7 @@ use std::time::Duration;
 use http::Method;
 use vigilmon_tests::background::{ask, get};
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
@@ -117,7 +118,9 @@ fn every_page_fits_a_phone_in_light_and_dark() {
     fits(&browser, "/sign-in");
     sign_in(&up, &browser, &[]);
     let name = "a-name-as-long-as-names-may-be-".repeat(4);
-    let url = format!("http://127.0.0.1:9/{}", "path".repeat(60));
+    let target = Target::start();
+    target.behave(Behaviour::status(503));
+    let url = format!("{}/{}", target.url(), "path".repeat(60));
     up.cli()
         .ok(&["monitor", "add", &name[..99], "--http", &url]);
     wait::until_true("an incident is open", SOON, || {
@@ -136,16 +139,30 @@ fn every_page_fits_a_phone_in_light_and_dark() {
         "/incidents",
         &incident,
         "/agents",
+        "/new/monitor/http",
+        "/new/monitor/keyword",
+        "/monitors/demo-api/edit",
+        "/monitors/demo-api/duplicate",
+        "/new/channel/slack",
+        "/new/channel/webhook",
+        "/new/channel/email",
+        "/new/route",
+        "/alerts/channels",
+        "/alerts/channels/demo-inbox",
+        "/alerts/routing",
+        "/alerts/routing?of=demo-api",
         "/demo",
     ];
     for path in pages {
         browser.open(&up.url(path));
+        // What is folded away is not looked at.
+        browser.eval("document.querySelectorAll('form details').forEach(one => one.open = true)");
         fits(&browser, path);
     }
     assert_eq!(browser.errors(), [""; 0]);
 }
 
-fn fits(browser: &Browser, path: &str) {
+pub(crate) fn fits(browser: &Browser, path: &str) {
     for (width, dark) in [(390, false), (390, true), (1280, false)] {
         browser.show_as(width, dark);
         let beyond = browser.eval("document.documentElement.scrollWidth - innerWidth");
@@ -155,6 +172,8 @@ fn fits(browser: &Browser, path: &str) {
         );
         let dark_is = browser.eval("matchMedia('(prefers-color-scheme: dark)').matches");
         assert_eq!(dark_is, dark);
+        let findings = browser.accessibility_findings();
+        assert_eq!(findings, [""; 0], "{path} at {width}, dark: {dark}");
     }
 }
 
@@ -205,4 +224,26 @@ fn who_may_only_look_is_offered_no_deed() {
                   ask.open('POST', '/monitors/demo-api/check', false); ask.send(); \
                   return ask.status; })()";
     assert_eq!(browser.eval(status), 403);
+}
+
+#[test]
+fn response_times_are_drawn_for_each_region_and_stand_in_a_table() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    wait::until_a_command_says("each region had a success", SOON, || {
+        let shown = up.cli().ok(&["monitor", "show", "demo-api"]);
+        shown.matches("  median ").count() == 3
+    });
+    browser.open(&up.url("/monitors/demo-api"));
+    let lines = "document.querySelectorAll('.trend path.median[d^=M]').length";
+    assert_eq!(browser.eval(lines), 3);
+    browser.press(".chips a[href*='90d']");
+    wait::until_true("the span is another", SOON, || {
+        browser.eval("location.search") == "?span=90d"
+    });
+    assert_eq!(browser.eval(lines), 3);
+    browser.press(".trends summary");
+    assert!(browser.text(".trends tbody").contains("p95"));
+    assert_eq!(browser.errors(), [""; 0]);
 }

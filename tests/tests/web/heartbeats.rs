@@ -228,3 +228,37 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     let is_refusal = |line: &String| line.contains("422") || line.contains("409");
     assert!(refused.iter().all(is_refusal), "{refused:?}");
 }
+
+/// Sends what the page asks only once somebody signs out, and notes if it is answered.
+const HOLD: &str = "window.fetch = ((send) => async (...question) => {
+      window.isAsking = true;
+      await new Promise((go) => addEventListener('submit', go));
+      const answer = await send(...question);
+      sessionStorage.answered = answer.status;
+      return answer;
+    })(window.fetch)";
+
+/// A question that came when the session had ended was refused, and the browser reported an error.
+#[test]
+fn a_page_asks_nothing_more_once_somebody_signs_out() {
+    let up = Up::start(&Options::new());
+    let url = up
+        .cli()
+        .ok(&["heartbeat", "add", "import", "--every", "25h"]);
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.open(&up.url("/heartbeats/import"));
+    browser.eval(HOLD);
+    assert_eq!(get(url.trim()).unwrap().status, 200);
+    wait::until_true("the page asks what changed", SOON, || {
+        browser.eval("window.isAsking") == true
+    });
+    browser.press(".who button");
+    wait::until_true("the session is over", SOON, || {
+        browser.eval("location.pathname") == "/sign-in"
+    });
+    assert_eq!(
+        browser.eval("sessionStorage.answered ?? null"),
+        serde_json::Value::Null
+    );
+}

@@ -3,4 +3,7 @@
 
 mod below_a_path;
 mod dashboard;
+mod forms;
 mod heartbeats;
+mod status_page;
+mod status_pages_form;

@@ -1,6 +1,7 @@
 //! What must hold after every input, whatever it was.
 
 use super::*;
+use crate::warning::WarningAbout;
 
 pub(super) fn check(
     state: &MonitorState,
@@ -17,6 +18,10 @@ pub(super) fn check(
             }
             Effect::CheckNow(check) => assert!(check.count > 0 && check.spacing >= secs(1)),
             Effect::Status { from, to } => assert_ne!(from, to),
+            Effect::Warning(warning) => {
+                let is_expiring = matches!(warning.about, WarningAbout::CertificateExpiring { .. });
+                assert!(is_expiring || open.is_none(), "an incident says more");
+            }
             Effect::Save => {}
         }
     }

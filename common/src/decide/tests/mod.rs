@@ -5,6 +5,7 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use super::*;
+use crate::certificate::Validity;
 use crate::incident::{ActionKind, IncidentStatus, NotifiedChannel, Resolution, TransitionKind};
 use crate::monitor::{Kind, MonitorSpec, Severity};
 use crate::name::Name;
@@ -31,6 +32,7 @@ mod summaries;
 mod times;
 mod verdict;
 mod votes;
+mod warnings;
 
 /// The regions of a world, sorted as a specification has them.
 const REGIONS: [&str; 7] = [
@@ -123,6 +125,9 @@ struct World {
     now: Time,
     /// What came out since it was last taken.
     effects: Vec<Effect>,
+    /// How long each check takes, and the certificate that it sees.
+    took: Duration,
+    certificate: Option<Validity>,
 }
 
 impl World {
@@ -178,6 +183,8 @@ impl World {
             monitor,
             now,
             effects: Vec::new(),
+            took: Duration::ZERO,
+            certificate: None,
         }
     }
 
@@ -236,11 +243,12 @@ impl World {
             run,
             meaning: self.state.rules.meaning,
             started,
-            took: secs(0),
+            took: self.took,
             lateness: secs(0),
             outcome: outcome.clone(),
             phases: Phases::default(),
             observation: None,
+            certificate: self.certificate,
         }
     }
 
@@ -321,7 +329,9 @@ impl World {
             Effect::CheckNow(check) => {
                 Some((region_of(check.agent), check.delay.as_secs(), check.count))
             }
-            Effect::Transition(_) | Effect::Status { .. } | Effect::Save => None,
+            Effect::Transition(_) | Effect::Warning(_) | Effect::Status { .. } | Effect::Save => {
+                None
+            }
         });
         checks.collect()
     }
@@ -330,7 +340,7 @@ impl World {
     fn transitions(&mut self) -> Vec<TransitionKind> {
         let incidents = self.effects.drain(..).filter_map(|effect| match effect {
             Effect::Transition(incident) => Some(incident.transitions.last().unwrap().kind),
-            Effect::CheckNow(_) | Effect::Status { .. } | Effect::Save => None,
+            Effect::CheckNow(_) | Effect::Warning(_) | Effect::Status { .. } | Effect::Save => None,
         });
         incidents.collect()
     }
@@ -339,7 +349,7 @@ impl World {
     fn last_incident(&self) -> Incident {
         let mut incidents = self.effects.iter().filter_map(|effect| match effect {
             Effect::Transition(incident) => Some(incident),
-            Effect::CheckNow(_) | Effect::Status { .. } | Effect::Save => None,
+            Effect::CheckNow(_) | Effect::Warning(_) | Effect::Status { .. } | Effect::Save => None,
         });
         *incidents.next_back().unwrap().clone()
     }

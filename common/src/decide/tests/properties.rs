@@ -154,6 +154,7 @@ fn story(world: &World) -> Vec<String> {
             ))
         }
         Effect::Status { from, to } => Some(format!("{} → {}", from.as_str(), to.as_str())),
+        Effect::Warning(warning) => Some(format!("{} at {}", warning.reason, warning.at)),
         Effect::CheckNow(_) | Effect::Save => None,
     });
     told.collect()

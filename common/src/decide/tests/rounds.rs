@@ -6,7 +6,7 @@ use super::*;
 fn nonce(world: &World) -> u64 {
     let mut checks = world.effects.iter().filter_map(|effect| match effect {
         Effect::CheckNow(check) => Some(check.nonce),
-        Effect::Transition(_) | Effect::Status { .. } | Effect::Save => None,
+        Effect::Transition(_) | Effect::Warning(_) | Effect::Status { .. } | Effect::Save => None,
     });
     checks.next().unwrap()
 }

@@ -209,7 +209,7 @@ impl Sim {
             match effect {
                 Effect::CheckNow(check) => self.asked(&check),
                 Effect::Transition(incident) => self.moved(&incident),
-                Effect::Status { .. } | Effect::Save => {}
+                Effect::Warning(_) | Effect::Status { .. } | Effect::Save => {}
             }
         }
     }

@@ -114,6 +114,7 @@ fn a_regional_incident_widens_on_k_confirmed_down_votes() {
         .unwrap();
     world.effects.clear();
     world.pass(secs(10));
+    let began = world.now;
     world.hear(1, &down());
     world.hear(0, &down());
     assert_eq!(
@@ -139,6 +140,12 @@ fn a_regional_incident_widens_on_k_confirmed_down_votes() {
         "widening voids the acknowledgement"
     );
     assert_eq!(incident.acknowledged_by, None);
+    let widened = incident.transitions.last().unwrap();
+    assert_eq!(
+        widened.since,
+        Some(began),
+        "the first region failed for long"
+    );
     assert_eq!(world.named(), [0, 1]);
     assert_eq!(world.status(), Status::Down);
 }
@@ -166,6 +173,7 @@ fn a_region_joins_the_named_ones_when_its_down_vote_is_confirmed() {
 fn a_global_incident_narrows_when_refuted_for_60_s() {
     let mut world = World::global();
     world.pass(secs(10));
+    let refuted = world.now;
     world.hear(1, &UP);
     world
         .on(Input::Action(
@@ -185,6 +193,8 @@ fn a_global_incident_narrows_when_refuted_for_60_s() {
     let incident = world.state.incident().unwrap();
     assert_eq!(incident.severity, Severity::Warning);
     assert_eq!(incident.status, IncidentStatus::Acknowledged);
+    let narrowed = incident.transitions.last().unwrap();
+    assert_eq!(narrowed.since, Some(refuted));
     assert_eq!(world.status(), Status::Up);
 }
 

@@ -5,7 +5,7 @@ use super::*;
 fn announced(world: &mut World) -> Vec<(Status, Status)> {
     let all = world.effects.drain(..).filter_map(|effect| match effect {
         Effect::Status { from, to } => Some((from, to)),
-        Effect::CheckNow(_) | Effect::Transition(_) | Effect::Save => None,
+        Effect::CheckNow(_) | Effect::Transition(_) | Effect::Warning(_) | Effect::Save => None,
     });
     all.collect()
 }
@@ -89,6 +89,17 @@ fn degraded_takes_k_regions_twice_in_a_row_and_is_left_likewise() {
         }
         assert_eq!(world.status(), status, "{regions:?}");
     }
+}
+
+#[test]
+fn a_degraded_monitor_says_what_is_slow() {
+    let mut world = World::up(monitor(3));
+    world.pass_seeing(secs(120), &[degraded(), degraded(), degraded()]);
+    let view = world.state.view(world.now);
+    assert_eq!(
+        (view.status, view.reason.as_str()),
+        (Status::Degraded, "took 1.2 s")
+    );
 }
 
 #[test]

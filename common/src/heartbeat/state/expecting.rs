@@ -1,12 +1,12 @@
 //! Expecting: which ping is due next, when its absence is told, and what a tick finds overdue.
 //!
-//! | schedule | due                                  | a spell that touches … makes a miss unobserved |
-//! |----------|--------------------------------------|-------------------------------------------------|
-//! | period   | anchor + every                       | the second half of anchor … due + grace         |
-//! | cron     | the first time whose window opens after the anchor | opens … due + grace               |
+//! | schedule | due                                                | a miss is unobserved if downtime touches |
+//! |----------|----------------------------------------------------|------------------------------------------|
+//! | period   | anchor + every                                     | the second half of anchor … due + grace  |
+//! | cron     | the first time whose window opens after the anchor | opens … due + grace                      |
 //!
-//! After an unobserved miss the end of the spell stands for the anchor. While a run with a limit
-//! is open, its end is what is waited for: the deadline holds until the run ended or took too
+//! After an unobserved miss the end of that downtime stands for the anchor. While a run with a
+//! limit is open, its end is what is waited for: the deadline holds until the run ended or took too
 //! long. Where runs begin and none ends it holds no longer than the first of them might have.
 
 use std::time::Duration;
@@ -31,8 +31,8 @@ impl HeartbeatState {
     pub(super) fn expect(&mut self) {
         let durable = &self.durable;
         self.awaited = durable.anchor.and_then(|anchor| {
-            let heard_again = durable.unobserved.map_or(anchor, |miss| miss.spell.to);
-            self.awaited_after(anchor.max(heard_again))
+            let up_again = durable.unobserved.map_or(anchor, |miss| miss.downtime.to);
+            self.awaited_after(anchor.max(up_again))
         });
     }
 
@@ -53,7 +53,7 @@ impl HeartbeatState {
     /// What is awaited is another ping now: what moved the former one's deadline is void.
     pub(super) fn expect_anew(&mut self) {
         self.durable.moved = Duration::ZERO;
-        self.durable.spell = None;
+        self.durable.downtime = None;
         self.expect();
     }
 
@@ -69,7 +69,7 @@ impl HeartbeatState {
         if self.durable.anchor.is_some() {
             self.durable.anchor = Some(now);
             self.durable.moved = Duration::ZERO;
-            self.durable.spell = None;
+            self.durable.downtime = None;
         } else {
             // It was resumed.
             self.durable.runs.clear();
@@ -176,7 +176,7 @@ impl HeartbeatState {
         if now <= self.wake {
             return;
         }
-        // At most one miss is excused by a spell, then one alarms.
+        // At most one miss is excused by a downtime, then one alarms.
         while self.step(now, effects) {}
         self.refresh(now, effects);
     }
@@ -209,12 +209,12 @@ impl HeartbeatState {
 
     /// Lets the awaited ping go where we may have missed it ourselves; `false` where not.
     pub(super) fn excuse(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let (Some(awaited), Some(spell)) = (self.awaited, self.durable.spell) else {
+        let (Some(awaited), Some(downtime)) = (self.awaited, self.durable.downtime) else {
             return false;
         };
         self.durable.unobserved = Some(Unobserved {
             due: awaited.due,
-            spell,
+            downtime,
         });
         self.unsaved = true;
         effects.push(Effect::Unobserved);

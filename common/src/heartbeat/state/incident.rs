@@ -57,8 +57,8 @@ impl HeartbeatState {
         );
         let opened = self.durable.incidents.begin(incident, Some(evidence), now);
         if let (Some(miss), Some(anchor)) = (&self.durable.unobserved, &mut self.durable.anchor) {
-            // What was missed now was counted from the end of that spell.
-            *anchor = (*anchor).max(miss.spell.to);
+            // What was missed now was counted from the end of that downtime.
+            *anchor = (*anchor).max(miss.downtime.to);
         }
         self.forget_unobserved(effects);
         effects.push(Effect::Transition(opened));

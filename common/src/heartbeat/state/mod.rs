@@ -16,7 +16,7 @@ use crate::id::Epoch;
 use crate::incident::{Incident, Refusal};
 use crate::time::Time;
 
-mod deafness;
+mod downtime;
 mod evidence;
 mod expecting;
 mod format;
@@ -51,7 +51,7 @@ pub struct HeartbeatState {
 
 impl HeartbeatState {
     /// Starts from what was stored. Pings stored since must be put next, in their order, then
-    /// [`Input::Deaf`] for the time in which we were down, then ticks.
+    /// [`Input::Downtime`] for the time in which we were down, then ticks.
     #[must_use]
     pub fn new(heartbeat: &Heartbeat, durable: Durable, epoch: Epoch, now: Time) -> Self {
         let newest = durable.last_ping.map_or(Time::EPOCH, |ping| ping.at);
@@ -127,7 +127,7 @@ impl HeartbeatState {
             }
             Input::Saved(heartbeat) => self.saved(heartbeat, now, effects),
             Input::Removed => self.removed(now, effects),
-            Input::Deaf(spell) => self.deaf(spell, now, effects),
+            Input::Downtime(downtime) => self.apply_downtime(downtime, now, effects),
             Input::SetBack(by) => self.set_back(by, now),
             Input::Action(by, action) => self.act(by, action, now, effects)?,
             Input::Tick => self.tick(now, effects),
@@ -143,8 +143,8 @@ impl HeartbeatState {
         Ok(())
     }
 
-    /// When the next deadline is; [`Input::Tick`] is wanted after it, once every ping that was
-    /// read up to it has been put. Reads one field.
+    /// When the next deadline is; [`Input::Tick`] is wanted after it, when [`super::Deadlines`]
+    /// says. Reads one field.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
         (self.wake < Time::FAR_FUTURE).then_some(self.wake)

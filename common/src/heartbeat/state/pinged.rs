@@ -85,7 +85,7 @@ impl HeartbeatState {
 
     /// Whether a sign of life may count for what is awaited. A start does not while another one
     /// that came since the job last said how it went is without its end: that run may be dead, and
-    /// this one die like it. An end that we may not have heard is no such.
+    /// this one die like it. An end that may be lost is no such.
     fn settles(&self, ping: &Ping) -> bool {
         let durable = &self.durable;
         let is_awaited = durable.muted || durable.unobserved.is_some();
@@ -94,7 +94,7 @@ impl HeartbeatState {
         }
         let said = durable.last_verdict.unwrap_or(Time::EPOCH);
         let mut since = durable.runs.iter().filter(|run| run.started > said);
-        since.all(|run| run.unheard)
+        since.all(|run| run.end_may_be_lost)
     }
 
     /// Counts the next deadline from what a job said that a start has overtaken; that start counts

@@ -50,7 +50,7 @@ impl HeartbeatState {
             n: ping.n,
             started: ping.at,
             spared: std::time::Duration::ZERO,
-            unheard: false,
+            end_may_be_lost: false,
             overrun: false,
             told: false,
         });

@@ -96,8 +96,8 @@ impl HeartbeatState {
             };
             return format!(
                 "no ping could be heard {}–{}: Vigilmon was down{next}",
-                near(miss.spell.from).trim_end_matches(" UTC"),
-                near(miss.spell.to),
+                near(miss.downtime.from).trim_end_matches(" UTC"),
+                near(miss.downtime.to),
             );
         }
         match self.durable.runs.last() {

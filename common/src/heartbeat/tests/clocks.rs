@@ -1,4 +1,4 @@
-//! Short spells without end, and incidents around a clock that is set back.
+//! Short downtimes without end, and incidents around a clock that is set back.
 
 use super::*;
 use HeartbeatStatus::{Down, Up};
@@ -6,14 +6,14 @@ use HeartbeatStatus::{Down, Up};
 const BEGIN: &str = "2026-11-25T10:00:00Z";
 
 #[test]
-fn short_spells_without_end_postpone_a_miss_only_so_far_and_then_it_is_listed() {
+fn short_downtimes_without_end_postpone_a_miss_only_so_far_and_then_it_is_listed() {
     for every_span in [secs(10), mins(5), hours(1), hours(25)] {
         let mut world = World::begin(&every(every_span), at(BEGIN));
         world.success();
         let most = every_span + MOVED_MAX.max(every_span / 2);
         // Heard for a moment now and again.
         while world.state.durable().unobserved.is_none() {
-            world.deaf(SPELL_SHORT_MAX);
+            world.down_for(DOWNTIME_SHORT_MAX);
             world.pass(secs(1));
             assert!(world.incidents.is_empty());
             let silent = world.now.since(at(BEGIN));

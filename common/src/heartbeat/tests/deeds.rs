@@ -186,7 +186,7 @@ fn pauses_and_removals_take_back_what_was_unobserved() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
     world.pass(mins(50));
-    world.deaf(hours(1));
+    world.down_for(hours(1));
     assert!(world.state.view(world.now).unobserved.is_some());
     world.save(|h| h.paused = true);
     assert!(world.effects.contains(&Effect::Unobserved));

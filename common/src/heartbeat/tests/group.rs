@@ -274,12 +274,16 @@ proptest! {
             let came = || group.iter().zip(&rids).map(|((signal, _, ago), rid)| {
                 (*signal, rid.as_deref(), Duration::from_millis(*ago))
             });
-            thinned.group(came());
+            let rows = thinned.group(came());
+            let mut alone = rows.iter().filter(|row| !row.shared).peekable();
             for (signal, rid, ago) in came() {
                 whole.seq += 1;
                 let mut ping = ping(whole.seq, whole.now - ago, signal);
                 ping.rid = rid.map(Into::into);
                 whole.state.number_anyway(&mut ping);
+                let is_it = |row: &&Ping| (row.signal, row.at, &row.rid) == (signal, ping.at, &ping.rid);
+                // A start that shares a row begins no run.
+                ping.shared = alone.next_if(is_it).is_none() && signal == Signal::Start;
                 whole.put(Input::Ping(&ping)).unwrap();
             }
             all += group.len() as u64;

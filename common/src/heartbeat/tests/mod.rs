@@ -1,5 +1,5 @@
 //! A small world around one heartbeat: a virtual clock that stops at every deadline, a job that
-//! pings, a coordinator that is deaf now and then, and what must hold after every input.
+//! pings, a coordinator that is down now and then, and what must hold after every input.
 
 use std::time::Duration;
 
@@ -8,14 +8,15 @@ use crate::id::Epoch;
 use crate::incident::{ActionKind, Incident, Refusal, Resolution, TransitionKind};
 use crate::outcome::ReasonCode;
 
+mod availability;
 mod basics;
 mod clocks;
 mod cron;
 mod daylight;
-mod deafness;
+mod deadlines;
 mod deeds;
+mod downtime;
 mod group;
-mod holding;
 mod parts;
 mod properties;
 mod runs;
@@ -213,11 +214,11 @@ impl World {
         self.says(Signal::Success);
     }
 
-    /// We could not hear for so long; the clock stands at its end.
-    fn deaf(&mut self, span: Duration) {
+    /// We are down for so long; the clock stands at its end.
+    fn down_for(&mut self, span: Duration) {
         let from = self.now;
         self.now = self.now + span;
-        self.put(Input::Deaf(Spell {
+        self.put(Input::Downtime(Downtime {
             from,
             to: self.now,
             stepped: Duration::ZERO,

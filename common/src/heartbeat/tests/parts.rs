@@ -1,28 +1,9 @@
-//! Deadlines, bodies, marks and slugs.
+//! Bodies, marks and slugs.
 
 use super::*;
 
 fn id(n: u8) -> MonitorId {
     MonitorId::from_bytes([n; 16])
-}
-
-#[test]
-fn the_first_deadline_is_found_of_any_number() {
-    let mut deadlines = Deadlines::new();
-    assert!(deadlines.is_empty() && deadlines.first().is_none());
-    for n in 1..=9 {
-        deadlines.set(id(n), Some(Time::from_secs(i64::from(100 - n))));
-    }
-    assert_eq!(
-        (deadlines.len(), deadlines.first()),
-        (9, Some(Time::from_secs(91)))
-    );
-    deadlines.set(id(9), Some(Time::from_secs(500)));
-    assert_eq!(deadlines.first(), Some(Time::from_secs(92)));
-    deadlines.set(id(8), None);
-    deadlines.set(id(8), None);
-    assert_eq!(deadlines.first(), Some(Time::from_secs(93)));
-    assert_eq!(deadlines.len(), 8);
 }
 
 #[test]

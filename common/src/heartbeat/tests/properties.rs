@@ -11,7 +11,7 @@ enum Event {
     Ping(Signal, Option<u8>),
     /// The same ping once more.
     Again,
-    Deaf(u64),
+    Downtime(u64),
     Pause(bool),
     Edit(u64),
     Limit(Option<u64>),
@@ -35,7 +35,7 @@ fn event() -> impl Strategy<Value = Event> {
             .prop_map(Event::Pass),
         8 => (signal, rid).prop_map(|(signal, rid)| Event::Ping(signal, rid)),
         1 => Just(Event::Again),
-        2 => prop_oneof![1..=30_000_u64, 30_001..7_200_000_u64].prop_map(Event::Deaf),
+        2 => prop_oneof![1..=30_000_u64, 30_001..7_200_000_u64].prop_map(Event::Downtime),
         1 => any::<bool>().prop_map(Event::Pause),
         1 => (1..120_u64).prop_map(Event::Edit),
         1 => prop_oneof![Just(None), (1..90_u64).prop_map(Some)].prop_map(Event::Limit),
@@ -80,7 +80,7 @@ fn apply(world: &mut World, event: &Event, restarts: bool) {
             }
             assert_eq!(world.state.durable(), before);
         }
-        Event::Deaf(millis) => world.deaf(Duration::from_millis(*millis)),
+        Event::Downtime(millis) => world.down_for(Duration::from_millis(*millis)),
         Event::Pause(paused) => world.save(|h| h.paused = *paused),
         Event::Edit(minutes) => world.save(|h| h.spec.grace = mins(*minutes)),
         Event::Limit(minutes) => {
@@ -140,7 +140,7 @@ proptest! {
             prop_oneof![
                 3 => (1..7_000_000_u64).prop_map(Event::Pass),
                 3 => Just(Event::Ping(Signal::Success, None)),
-                2 => prop_oneof![1..=30_000_u64, 30_001..7_200_000_u64].prop_map(Event::Deaf),
+                2 => prop_oneof![1..=30_000_u64, 30_001..7_200_000_u64].prop_map(Event::Downtime),
                 1 => Just(Event::Restart),
             ],
             1..60,
@@ -158,21 +158,21 @@ proptest! {
             let was_down = world.state.incident().is_some();
             apply(&mut world, event, true);
             let deadline = owed.anchor + allowance + owed.moved;
-            let mut deaf = 0;
-            if let Event::Deaf(millis) = event && !was_down && before <= deadline {
-                deaf = *millis;
+            let mut down = 0;
+            if let Event::Downtime(millis) = event && !was_down && before <= deadline {
+                down = *millis;
             }
-            let length = Duration::from_millis(deaf);
+            let length = Duration::from_millis(down);
             let moved = owed.moved + length;
-            if length <= SPELL_SHORT_MAX && moved <= MOVED_MAX.max(allowance / 2) {
+            if length <= DOWNTIME_SHORT_MAX && moved <= MOVED_MAX.max(allowance / 2) {
                 owed.moved = moved;
             } else if world.now >= owed.anchor + allowance / 2 {
                 owed.excused = Some(world.now);
             }
             let mut deadline = owed.anchor + allowance + owed.moved;
-            if let Some(heard_again) = owed.excused.filter(|_| world.now > deadline) {
-                owed = fresh(heard_again);
-                deadline = heard_again + allowance;
+            if let Some(up_again) = owed.excused.filter(|_| world.now > deadline) {
+                owed = fresh(up_again);
+                deadline = up_again + allowance;
             }
             if matches!(event, Event::Ping(..)) {
                 owed = fresh(world.now);
@@ -190,17 +190,17 @@ proptest! {
             Just("*/15 * * * *"), Just("30 2 * * *"), Just("7 1-3 * * 1-5"), Just("0 0 L * *"),
         ],
         offsets in prop::collection::vec(0..=1000_u64, 1..30),
-        deaf in prop::collection::vec(any::<bool>(), 30),
+        down in prop::collection::vec(any::<bool>(), 30),
     ) {
         let cron_of = Cron::parse(expression, "Europe/Berlin").unwrap();
         let mut world = World::begin(&cron(expression, "Europe/Berlin"), at("2026-10-23T00:00:00Z"));
         world.success();
-        for (offset, deaf) in offsets.iter().zip(deaf) {
+        for (offset, down) in offsets.iter().zip(down) {
             let expected = cron_of.expected_after(world.now).unwrap();
             let window = (expected.at + CRON_GRACE_DEFAULT).since(expected.opens);
             let when = expected.opens + window.mul_f64(0.001) * u32::try_from(*offset).unwrap();
             world.pass_to(when);
-            if deaf {
+            if down {
                 world.restart();
             }
             world.success();

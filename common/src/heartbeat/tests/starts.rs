@@ -170,17 +170,17 @@ fn the_end_of_an_overlapping_run_counts_and_so_does_the_start_after_it() {
 }
 
 #[test]
-fn a_start_counts_for_a_run_whose_end_we_may_not_have_heard() {
-    for (deaf, is_up) in [(secs(40), true), (secs(20), false)] {
+fn a_start_counts_for_a_run_whose_end_may_be_lost() {
+    for (down, is_up) in [(secs(40), true), (secs(20), false)] {
         let mut world = World::begin(&every(hours(1)), at(BEGIN));
         world.begins(Rids::Unique, 1);
         world.pass(mins(2));
-        world.deaf(deaf);
+        world.down_for(down);
         world.restart();
         world.pass(mins(50));
         world.begins(Rids::Unique, 2);
         world.pass(mins(20));
-        assert_eq!(world.status() == Up, is_up, "{deaf:?}");
+        assert_eq!(world.status() == Up, is_up, "{down:?}");
         world.begins(Rids::Unique, 3);
         world.pass(mins(50));
         assert_eq!(world.status(), Down, "the second one could be heard");
@@ -259,7 +259,7 @@ fn an_edit_and_a_pause_count_anew() {
 #[derive(Clone, Debug)]
 enum Event {
     Start(u64),
-    ShortSpell(u64),
+    ShortDowntime(u64),
     Restart,
 }
 
@@ -273,7 +273,7 @@ proptest! {
                 // By thousandths of the allowance.
                 10 => (0..=1_000_u64).prop_map(Event::Start),
                 // So many that all of them together do not count as a long one.
-                1 => (1..=4_000_u64).prop_map(Event::ShortSpell),
+                1 => (1..=4_000_u64).prop_map(Event::ShortDowntime),
                 1 => Just(Event::Restart),
             ],
             1..60,
@@ -297,9 +297,9 @@ proptest! {
                     world.begins(rids, run);
                     world.pass(allowance / 1_000 * u32::try_from(*share).unwrap());
                 }
-                Event::ShortSpell(millis) => {
+                Event::ShortDowntime(millis) => {
                     let span = Duration::from_millis(*millis);
-                    world.deaf(span);
+                    world.down_for(span);
                     // Once for the deadline, once for the run.
                     bound = bound + span * 2;
                 }
@@ -310,10 +310,10 @@ proptest! {
     }
 
     #[test]
-    fn never_is_a_job_alarmed_whose_runs_end_in_time_or_did_where_we_could_not_hear(
+    fn never_is_a_job_alarmed_whose_runs_end_in_time_or_did_during_own_downtime(
         rids in (0..3_usize).prop_map(|n| RIDS[n]),
         runs in prop::collection::vec((0..=240_u64, 0..=200_u64), 2..30),
-        spells in prop::collection::vec((1..2_000_u64, 1..40_u64), 0..8),
+        downtimes in prop::collection::vec((1..2_000_u64, 1..40_u64), 0..8),
     ) {
         // Every 25 hours; begins between 20 and 24 hours after the one before, and takes less.
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
@@ -324,14 +324,14 @@ proptest! {
             said.push((begins, Some((true, run))));
             said.push((begins + mins(*takes), Some((false, run))));
         }
-        let mut spells = spells.into_iter();
-        let mut spell = None;
+        let mut downtimes = downtimes.into_iter();
+        let mut downtime = None;
         for (when, what) in said {
-            let (from, to) = *spell.get_or_insert_with(|| next(&mut spells, world.now));
+            let (from, to) = *downtime.get_or_insert_with(|| next(&mut downtimes, world.now));
             if from <= when {
                 world.pass_to(from);
-                world.deaf(to.since(from));
-                spell = Some(next(&mut spells, to));
+                world.down_for(to.since(from));
+                downtime = Some(next(&mut downtimes, to));
             }
             if world.now > when {
                 continue;
@@ -347,9 +347,9 @@ proptest! {
     }
 }
 
-/// The next spell in which we cannot hear, so many minutes after another.
-fn next(spells: &mut impl Iterator<Item = (u64, u64)>, after: Time) -> (Time, Time) {
-    match spells.next() {
+/// The next downtime in which we cannot hear, so many minutes after another.
+fn next(downtimes: &mut impl Iterator<Item = (u64, u64)>, after: Time) -> (Time, Time) {
+    match downtimes.next() {
         Some((later, length)) => (after + mins(later), after + mins(later + length)),
         None => (Time::FAR_FUTURE, Time::FAR_FUTURE),
     }

@@ -4,14 +4,17 @@
 //! shows no credential: not the user, not query values, headers or body.
 
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::str::FromStr;
 use std::time::Duration;
 
 use url::{Host, Url};
 
 use super::Check;
+use super::certificates::OwnCertificates;
+use super::options::{self, joined, thresholds};
 use crate::assertion::{JsonAssertion, Pattern};
+use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::duration;
 use crate::monitor::StatusSet;
@@ -22,10 +25,13 @@ use crate::redact::{self, Secret};
 mod draft;
 mod parts;
 
+pub use super::options::{ConnectTo, DegradedLatency, IpFamily};
 pub use draft::HttpDraft;
 
 /// The capability to ask one backend by its address: `--connect-to`.
 pub(super) const CONNECT_TO: &str = "http.connect_to";
+/// The capability to bring certificates along: `--tls-ca`, `--client-cert`.
+pub(super) const OWN_CERTIFICATES: &str = "http.own_certificates";
 /// Redirects that are followed unless the user or an expected 3xx says otherwise.
 pub const REDIRECTS_DEFAULT: u32 = 10;
 
@@ -69,6 +75,10 @@ pub struct HttpSpec {
     pub max_latency: Option<Duration>,
     /// Slower than this is Degraded.
     pub degraded_latency: Option<DegradedLatency>,
+    /// How long before the end of its certificate people are warned.
+    pub cert_warn: ExpiryWarnings,
+    /// The certificates that the check brings along.
+    pub own: OwnCertificates,
 }
 
 impl HttpSpec {
@@ -94,6 +104,8 @@ impl HttpSpec {
             json: Vec::new(),
             max_latency: None,
             degraded_latency: None,
+            cert_warn: ExpiryWarnings::default(),
+            own: OwnCertificates::default(),
         }
     }
 
@@ -158,7 +170,21 @@ impl Check for HttpSpec {
     }
 
     fn needs(&self) -> Vec<&'static str> {
-        self.connect_to.iter().map(|_| CONNECT_TO).collect()
+        let connect_to = self.connect_to.map(|_| CONNECT_TO);
+        let own = (!self.own.is_empty()).then_some(OWN_CERTIFICATES);
+        connect_to.into_iter().chain(own).collect()
+    }
+
+    fn degraded_latency(&self) -> Option<DegradedLatency> {
+        self.degraded_latency
+    }
+
+    fn expiry_warnings(&self) -> Option<&ExpiryWarnings> {
+        options::expiry_warnings(&self.cert_warn, self.insecure)
+    }
+
+    fn own_certificates(&self) -> Option<&OwnCertificates> {
+        Some(&self.own)
     }
 
     fn meaning(&self, fields: &mut MeaningBytes) {
@@ -209,6 +235,7 @@ impl Check for HttpSpec {
         if let Some(connect_to) = self.connect_to {
             fields.text(48, &connect_to.to_string());
         }
+        self.own.meaning(fields, 49);
     }
 
     fn fields(&self) -> Vec<Field> {
@@ -216,13 +243,10 @@ impl Check for HttpSpec {
         let line = |name: &str, value: &str| format!("{name}: {value}");
         let headers = || self.headers.iter();
         let expected = self.expect_headers.iter();
-        let degraded = self.degraded_latency.iter();
-        let degraded =
-            degraded.flat_map(|limit| std::iter::once(limit.warning).chain(limit.critical));
         let basic = self.basic.as_ref();
         let basic = basic.map(|basic| format!("{}:{}", basic.user, basic.password.expose()));
         let connect_to = self.connect_to.map(|to| to.to_string());
-        vec![
+        let mut fields = vec![
             Field::secret("http.url", self.url.as_str(), redact::url(&self.url)),
             Field::new("http.method", self.method.as_str()),
             Field::secret(
@@ -247,17 +271,18 @@ impl Check for HttpSpec {
                 joined(", ", expected.map(|h| line(&h.name, &h.value))),
             ),
             Field::new("http.max_latency", span(self.max_latency)),
-            Field::new(
-                "http.degraded_latency",
-                joined(",", degraded.map(duration::format)),
-            ),
+            Field::new("http.degraded_latency", thresholds(self.degraded_latency)),
             Field::new("http.follow_redirects", self.follow_redirects.to_string()),
             Field::new("http.insecure", self.insecure.to_string()),
             hidden("http.basic", basic.as_deref()),
             hidden("http.bearer", self.bearer.as_ref().map(Secret::expose)),
             Field::new("http.ip", self.ip.as_str()),
             Field::new("http.connect_to", connect_to.unwrap_or_default()),
-        ]
+            Field::new("http.cert_warn", options::warnings(&self.cert_warn)),
+        ];
+        let own = ["http.tls_ca", "http.client_cert", "http.client_key"];
+        fields.extend(self.own.fields(own));
+        fields
     }
 }
 
@@ -268,10 +293,6 @@ fn address_of(url: &Url) -> Option<IpAddr> {
         Host::Ipv6(ip) => Some(ip.into()),
         Host::Domain(_) => None,
     }
-}
-
-fn joined(between: &str, texts: impl Iterator<Item = String>) -> String {
-    texts.collect::<Vec<_>>().join(between)
 }
 
 fn hidden(name: &'static str, secret: Option<&str>) -> Field {
@@ -375,103 +396,4 @@ pub struct Basic {
     pub user: String,
     /// The password.
     pub password: Secret,
-}
-
-/// One or two latencies above which an answer is Degraded.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct DegradedLatency {
-    /// Above this it is worth a warning.
-    pub warning: Duration,
-    /// Above this it is critical; longer than `warning`.
-    pub critical: Option<Duration>,
-}
-
-/// One backend, by its address: `192.0.2.10`, `192.0.2.10:8443`, `2001:db8::10`,
-/// `[2001:db8::10]:8443`.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub struct ConnectTo {
-    /// Its address.
-    pub ip: IpAddr,
-    /// Its port, where that is not the URL's.
-    pub port: Option<u16>,
-}
-
-impl fmt::Display for ConnectTo {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.port {
-            Some(port) => SocketAddr::new(self.ip, port).fmt(f),
-            None => self.ip.fmt(f),
-        }
-    }
-}
-
-impl FromStr for ConnectTo {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        let bare = text
-            .strip_prefix('[')
-            .and_then(|text| text.strip_suffix(']'));
-        if let Ok(ip) = bare.unwrap_or(text).parse() {
-            return Ok(Self { ip, port: None });
-        }
-        match text.parse::<SocketAddr>() {
-            Ok(address) if address.port() != 0 => Ok(Self {
-                ip: address.ip(),
-                port: Some(address.port()),
-            }),
-            Ok(_) | Err(_) => Err(InvalidWord {
-                value: text.chars().take(100).collect(),
-                allowed: "an IP address, alone or with a port",
-            }),
-        }
-    }
-}
-
-/// Over which version of IP a target is reached.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub enum IpFamily {
-    /// Whichever answers first.
-    #[default]
-    Any,
-    /// Only IPv4.
-    V4,
-    /// Only IPv6.
-    V6,
-}
-
-impl IpFamily {
-    /// Whether an address is of this family.
-    #[must_use]
-    pub const fn includes(self, ip: IpAddr) -> bool {
-        match self {
-            Self::Any => true,
-            Self::V4 => ip.is_ipv4(),
-            Self::V6 => ip.is_ipv6(),
-        }
-    }
-
-    /// The word for it in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Any => "any",
-            Self::V4 => "4",
-            Self::V6 => "6",
-        }
-    }
-}
-
-impl FromStr for IpFamily {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        match text {
-            "any" => Ok(Self::Any),
-            "4" => Ok(Self::V4),
-            "6" => Ok(Self::V6),
-            _ => Err(InvalidWord {
-                value: text.chars().take(40).collect(),
-                allowed: "any, 4 or 6",
-            }),
-        }
-    }
 }

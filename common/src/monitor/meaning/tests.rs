@@ -1,5 +1,8 @@
 use super::*;
-use crate::monitor::{HttpDraft, Known, MonitorDraft};
+use crate::monitor::{
+    DnsDraft, GrpcDraft, HttpDraft, KindDraft, Known, MonitorDraft, OptionsDraft,
+    OwnCertificatesDraft, PingDraft, TcpDraft, TlsDraft,
+};
 
 fn draft(http: HttpDraft) -> MonitorDraft {
     MonitorDraft {
@@ -55,6 +58,53 @@ fn meanings_never_change_between_versions() {
     let full = spec(&draft(full()));
     assert_eq!(plain.meaning(), Meaning(PLAIN));
     assert_eq!(full.meaning(), Meaning(FULL));
+}
+
+#[test]
+fn meanings_of_younger_kinds_never_change_either() {
+    let address = || Some("db.example:5432".to_owned());
+    let options = OptionsDraft {
+        ip: Some("4".into()),
+        max_latency: Some(Duration::from_secs(2)),
+        degraded_latency: Some(vec![Duration::from_millis(500), Duration::from_secs(1)]),
+        insecure: Some(true),
+        connect_to: Some("192.0.2.10:8443".into()),
+        // No part of it.
+        cert_warn: Some(vec![Duration::from_secs(86_400)]),
+        own: OwnCertificatesDraft::default(),
+    };
+    let least = TcpDraft {
+        address: address(),
+        ..TcpDraft::default()
+    };
+    let tcp = TcpDraft {
+        address: address(),
+        over_tls: Some(true),
+        send: Some(r"PING\r\n".into()),
+        expect: Some("+PONG".into()),
+        options: options.clone(),
+    };
+    let tls = TlsDraft {
+        address: address(),
+        ..TlsDraft::default()
+    };
+    let grpc = GrpcDraft {
+        address: address(),
+        service: Some("shop.v1.Cart".into()),
+        over_tls: Some(true),
+        options,
+    };
+    let meaning = |kind: KindDraft| {
+        let kind = Some(kind);
+        spec(&MonitorDraft {
+            kind,
+            ..draft(HttpDraft::default())
+        })
+        .meaning()
+        .0
+    };
+    let seen = [least.into(), tcp.into(), tls.into(), grpc.into()].map(meaning);
+    assert_eq!(seen, YOUNGER, "{seen:#x?}");
 }
 
 #[test]
@@ -180,3 +230,71 @@ fn texts_do_not_run_into_each_other() {
 
 const PLAIN: u64 = 0x6df4_b8e2_28c1_5956;
 const FULL: u64 = 0x8b34_d611_2946_b4ce;
+/// `tcp` with an address alone, then with everything; `tls`; `grpc` with everything.
+const YOUNGER: [u64; 4] = [
+    0xdc6c_3013_20f2_5709,
+    0x2e1c_1863_224e_e88b,
+    0x6914_0427_8224_a27d,
+    0xe5b8_e916_657a_a51a,
+];
+
+#[test]
+fn meanings_of_pings_and_questions_never_change_either() {
+    let options = || OptionsDraft {
+        max_latency: Some(Duration::from_secs(2)),
+        ..OptionsDraft::default()
+    };
+    let ping = PingDraft {
+        host: Some("db.example".into()),
+        ..PingDraft::default()
+    };
+    let strict = PingDraft {
+        packets: Some(5),
+        max_loss: Some("0%".into()),
+        options: options(),
+        ..ping.clone()
+    };
+    let dns = DnsDraft {
+        name: Some("example.com".into()),
+        ..DnsDraft::default()
+    };
+    let strict_dns = DnsDraft {
+        record: Some("MX".into()),
+        server: Some("192.0.2.53".into()),
+        transport: Some("tcp".into()),
+        answer: Some(vec!["10 mail.example.com".into()]),
+        options: options(),
+        ..dns.clone()
+    };
+    let gone = DnsDraft {
+        rcode: Some("NXDOMAIN".into()),
+        ..dns.clone()
+    };
+    let meaning = |kind: KindDraft| {
+        let kind = Some(kind);
+        spec(&MonitorDraft {
+            kind,
+            ..draft(HttpDraft::default())
+        })
+        .meaning()
+        .0
+    };
+    let all: [KindDraft; 5] = [
+        ping.into(),
+        strict.into(),
+        dns.into(),
+        strict_dns.into(),
+        gone.into(),
+    ];
+    let seen = all.map(meaning);
+    assert_eq!(seen, PINGS_AND_QUESTIONS, "{seen:#x?}");
+}
+
+/// `ping` with a host alone, then with everything; `dns` with a name alone, with everything, and of a missing name.
+const PINGS_AND_QUESTIONS: [u64; 5] = [
+    0xe0d8_8534_425d_a25e,
+    0xc4bf_5bb8_ca62_3ba1,
+    0x9b7e_b5ee_1799_76af,
+    0x41ad_2c5f_ee22_79cb,
+    0xbdd5_ecf3_4a51_5f8e,
+];

@@ -28,8 +28,7 @@ fn monitor(notify: &[u8]) -> Monitor {
     };
     let known = Known {
         regions: Some(&regions),
-        channels: None,
-        addresses: None,
+        ..Known::default()
     };
     let mut spec = draft.check(&known).unwrap();
     spec.notify = notify.iter().copied().map(channel_id).collect();
@@ -158,4 +157,31 @@ fn a_heartbeat_has_global_incidents_alone() {
     );
     let route = vec![By::Route(route_id(1))];
     assert_eq!(by(&all[0]), [(1, None, route), (2, None, vec![By::Notify])]);
+}
+
+#[test]
+fn warnings_are_explained_where_a_monitor_may_give_them() {
+    let mut critical = route(1, &[1]);
+    critical.severity = vec![Severity::Critical];
+    let slow = HttpDraft {
+        url: Some("https://api.example.com/".to_owned()),
+        degraded_latency: Some(vec![std::time::Duration::from_secs(1)]),
+        ..HttpDraft::default()
+    };
+    let mut watched = monitor(&[]);
+    watched.spec.kind = crate::monitor::KindDraft::from(slow).check(None).unwrap();
+    let routing = routing(&[1, 2], vec![critical, then(route(2, &[2]), &[(60, &[1])])]);
+    let all = explain_warnings(&watched, &routing);
+    let words: Vec<_> = all.iter().map(|one| one.warning).collect();
+    assert_eq!(words, [Some("degraded"), Some("certificate_expiring")]);
+    for one in &all {
+        // Steps know nothing of warnings.
+        assert_eq!(by(one), [(2, None, vec![By::Route(route_id(2))])]);
+        assert_eq!(
+            reasons(one),
+            ["severity: it takes critical, this is warning"]
+        );
+    }
+    watched.spec.kind = monitor(&[]).spec.kind;
+    assert_eq!(explain_warnings(&watched, &routing).len(), 1);
 }

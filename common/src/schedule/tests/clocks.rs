@@ -1,6 +1,7 @@
 //! Sleep and steps of the wall clock.
 
 use super::*;
+use crate::schedule::scheduler::START_STEP;
 
 const N: u16 = 200;
 
@@ -69,5 +70,6 @@ fn lateness_is_told_by_the_monotonic_clock() {
     world.step_wall(5_000);
     world.starts.clear();
     world.pass(secs(30));
-    assert!(world.starts.iter().all(|start| start.lateness <= millis(2)));
+    let most = START_STEP + millis(2);
+    assert!(world.starts.iter().all(|start| start.lateness <= most));
 }

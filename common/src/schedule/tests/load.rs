@@ -1,6 +1,7 @@
 //! ConcurrencyLimits, lateness, overload.
 
 use super::*;
+use crate::schedule::scheduler::START_STEP;
 
 fn limits(checks: u32, per_destination: u32) -> Limits {
     Limits {
@@ -42,7 +43,7 @@ fn one_slow_host_holds_up_only_its_own_monitors() {
             world
                 .starts_of(n)
                 .iter()
-                .all(|start| start.lateness <= millis(1))
+                .all(|start| start.lateness <= START_STEP + millis(1))
         );
     }
     assert!(world.overloaded.iter().all(|run| run.monitor < id(20)));

@@ -1,6 +1,7 @@
 //! What the slots are, and what an edit does to them.
 
 use super::*;
+use crate::schedule::scheduler::START_STEP;
 
 #[test]
 fn a_new_monitor_is_checked_at_once_and_then_by_its_slots() {
@@ -18,7 +19,8 @@ fn a_new_monitor_is_checked_at_once_and_then_by_its_slots() {
             panic!("a planned run is expected")
         };
         assert_eq!(grid.at_or_before(slot), slot);
-        assert!(start.wall.since(slot) <= millis(1) && start.lateness <= millis(1));
+        let most = START_STEP + millis(1);
+        assert!(start.wall.since(slot) <= most && start.lateness <= most);
     }
     assert!(world.missed.is_empty());
 }
@@ -35,6 +37,28 @@ fn many_new_monitors_are_spread_over_at_most_one_interval() {
     let first: HashSet<_> = world.starts.iter().map(|start| start.monitor).collect();
     assert_eq!(first.len(), 3000);
     assert!(world.starts_between(begin, begin + millis(100)) <= 100);
+}
+
+#[test]
+fn planned_runs_start_together_and_never_early() {
+    let mut world = World::new(Limits::default());
+    world.on(Input::Assign(
+        (0..3000).map(|n| assignment(n, secs(5))).collect(),
+    ));
+    world.pass(secs(5));
+    world.starts.clear();
+    world.pass(secs(5));
+    let times: HashSet<_> = world.starts.iter().map(|start| start.at).collect();
+    assert!(
+        world.starts.len() >= 3000 && times.len() <= 1000,
+        "{times:?}"
+    );
+    for start in &world.starts {
+        let Run::Slot(slot) = start.run else {
+            panic!("a planned run is expected")
+        };
+        assert!(slot <= start.wall && start.wall.since(slot) < START_STEP);
+    }
 }
 
 #[test]

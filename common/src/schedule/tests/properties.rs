@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::schedule::scheduler::START_STEP;
 
 #[derive(Clone, Debug)]
 enum Event {
@@ -133,8 +134,8 @@ proptest! {
         let mut world = World::new(Limits::default());
         world.on(Input::Assign((0..50).map(|n| assignment(n, secs(interval))).collect()));
         world.pass(secs(20));
-        // A pause shows by a slot that is over a second late, and one is due within an interval.
-        world.sleep(secs(1 + interval) + millis(more + 1));
+        // A pause shows by a start that is over a second late, and one is due within an interval.
+        world.sleep(secs(1 + interval) + START_STEP + millis(more + 1));
         world.on(Input::Tick);
         let woke = world.now.monotonic;
         world.pass(secs(interval));

@@ -108,7 +108,7 @@ pub(crate) async fn apply(
     }
     let done = carry_out(&client, wanted, prune, plan.etag).await?;
     tell(&Told::applied(&done), format);
-    hint_ping_urls(&done);
+    hint_urls(&done);
     Ok(exit::DONE)
 }
 
@@ -149,6 +149,7 @@ pub(crate) async fn export(
         whole.routes.extend(part.routes);
         whole.monitors.extend(part.monitors);
         whole.heartbeats.extend(part.heartbeats);
+        whole.status_pages.extend(part.status_pages);
     }
     let document = configuration::document(&whole);
     let text = match format {
@@ -175,6 +176,7 @@ fn contents(whole: &v1::Configuration) -> String {
         (whole.routes.len(), "route"),
         (whole.monitors.len(), "monitor"),
         (whole.heartbeats.len(), "heartbeat"),
+        (whole.status_pages.len(), "status page"),
     ];
     let counts = counts.map(|(count, what)| match count {
         1 => format!("1 {what}"),
@@ -196,7 +198,7 @@ pub(crate) async fn apply_at_start(read: Read, client: &Client) -> Result<Vec<St
         return Ok(Told::planned(&plan).lines());
     }
     let done = carry_out(client, wanted, None, plan.etag).await?;
-    hint_ping_urls(&done);
+    hint_urls(&done);
     let told = Told::applied(&done);
     told.warn();
     Ok(told.lines())
@@ -382,13 +384,18 @@ fn tell(told: &Told<'_>, format: Format) {
     told.warn();
 }
 
-/// A new heartbeat waits for a job that knows its URL, and a URL is a secret that no plan shows.
-fn hint_ping_urls(done: &v1::ApplyResponse) {
-    let made = |step: &v1::ConfigStep| {
-        step.object == "heartbeat" && step.action() == v1::ConfigAction::Create
+/// A new heartbeat waits for a job that knows its URL, which is a secret that no plan shows; a new status page for
+/// readers.
+fn hint_urls(done: &v1::ApplyResponse) {
+    let has_new = |object: &str| {
+        let mut steps = done.steps.iter();
+        steps.any(|step| step.object == object && step.action() == v1::ConfigAction::Create)
     };
-    if done.steps.iter().any(made) {
+    if has_new("heartbeat") {
         output::note("hint: ping URLs: vigilmon heartbeat show NAME");
+    }
+    if has_new("status page") {
+        output::note("hint: URLs of status pages: vigilmon status-page list");
     }
 }
 

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use crate::client::Client;
 use crate::context::ContextFlags;
 use crate::failure::{Failure, exit};
-use crate::output::{self, Format};
+use crate::output::{self, Format, Output};
 
 mod agent;
 mod audit;
@@ -22,9 +22,11 @@ mod region;
 mod route;
 mod selection;
 mod sign_in;
+mod status_page;
 mod token;
 mod unheard;
 mod up;
+mod uptime;
 mod watch;
 
 /// What is to be done.
@@ -40,12 +42,16 @@ pub(crate) enum Command {
     /// What was or is down, and why
     #[command(subcommand)]
     Incident(incident::IncidentCommand),
+    Uptime(uptime::UptimeArgs),
     /// Where messages go
     #[command(subcommand)]
     Channel(channel::ChannelCommand),
     /// Which messages go where
     #[command(subcommand)]
     Route(route::RouteCommand),
+    /// Pages that anybody may read
+    #[command(subcommand)]
+    StatusPage(Box<status_page::StatusPageCommand>),
     /// Probe agents and their tokens
     #[command(subcommand)]
     Agent(agent::AgentCommand),
@@ -57,7 +63,7 @@ pub(crate) enum Command {
     Token(token::TokenCommand),
     /// Who did what, newest first
     Audit(audit::AuditArgs),
-    /// Print what happens to incidents, as it happens
+    /// Print incidents and warnings, as they happen
     Watch(watch::WatchArgs),
     /// Write a backup of the state of a running coordinator
     Backup(backup::BackupArgs),
@@ -82,8 +88,16 @@ pub(crate) enum Command {
 pub(crate) fn run(
     command: &Command,
     context: &ContextFlags,
-    format: Format,
+    output: Output,
 ) -> Result<u8, Failure> {
+    let format = match (output.format(), command) {
+        (Some(format), _) => format,
+        (None, Command::Uptime(_)) => Format::default(),
+        (None, _) => {
+            let hint = "take `-o json` or `-o yaml`";
+            return Err(Failure::usage("only `vigilmon uptime` prints CSV", hint));
+        }
+    };
     if let Command::Up(args) = command {
         return up::run(args).map_err(|error| Failure::new(exit::FAILED, format!("{error:#}"), ""));
     }
@@ -121,8 +135,10 @@ pub(crate) fn run(
             Command::Monitor(command) => monitor::run(command, &client, format).await,
             Command::Heartbeat(command) => heartbeat::run(command, &client, format).await,
             Command::Incident(command) => incident::run(command, &client, format).await,
+            Command::Uptime(args) => uptime::run(args, &client, output).await,
             Command::Channel(command) => channel::run(command, &client, format).await,
             Command::Route(command) => route::run(command, &client, format).await,
+            Command::StatusPage(command) => status_page::run(command, &client, format).await,
             Command::Agent(command) => agent::run(command, &client, format).await,
             Command::Region(command) => region::run(command, &client, format).await,
             Command::Token(command) => token::run(command, &client, format).await,

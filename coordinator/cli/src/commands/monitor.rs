@@ -1,10 +1,12 @@
 //! `vigilmon monitor …`
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
+use tonic::Code;
 use vigilmon_common::duration;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
+use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
 
 use super::selection::Selection;
@@ -12,7 +14,7 @@ use super::unheard::done_with_warning;
 use super::{done, other_kind};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::flags::{EmptyText, Flags, ParsedFlags};
+use crate::flags::{EmptyText, Flags, ParsedFlags, of_kind};
 use crate::format;
 use crate::output::{self, Format};
 use crate::pages;
@@ -73,38 +75,42 @@ pub(crate) struct Named {
     name: String,
 }
 
+/// The flags that say what is watched, of which one is given.
+fn kinds() -> ArgGroup {
+    let kinds = MONITOR.one_of.as_ref().map_or(&[][..], |rule| rule.keys);
+    ArgGroup::new("kind").args(kinds.iter().copied())
+}
+
 /// A new monitor.
 #[derive(Args, Debug)]
+#[command(group(kinds().required(true)))]
 pub(crate) struct AddArgs {
     /// Its name
     name: String,
-    /// Watch this URL
-    #[arg(long, value_name = "URL")]
-    http: String,
     #[command(flatten)]
     flags: Flags<v1::MonitorSpec>,
 }
 
 /// Changes of a monitor.
 #[derive(Args, Debug)]
+#[command(group(kinds()))]
 pub(crate) struct EditArgs {
     /// Its name or id
     name: String,
     /// A new name
     #[arg(long, value_name = "NAME")]
     rename: Option<String>,
-    /// Watch this URL
-    #[arg(long, value_name = "URL")]
-    http: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::MonitorSpec>,
 }
 
 /// A check on demand.
 #[derive(Args, Debug)]
+#[command(group(kinds()))]
 pub(crate) struct CheckArgs {
-    /// A monitor's name or id, or a URL
-    target: String,
+    /// A monitor's name or id, or a URL; without it a flag such as --tcp says what to check
+    #[arg(required_unless_present = "kind")]
+    target: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::MonitorSpec>,
 }
@@ -143,7 +149,7 @@ impl MonitorCommand {
             | Self::Resume(Named { name })
             | Self::Remove(Named { name }) => Some(name),
             Self::Edit(args) => Some(&args.name),
-            Self::Check(args) => Some(&args.target),
+            Self::Check(args) => args.target.as_deref(),
             Self::Results(args) => Some(&args.name),
         }
     }
@@ -174,7 +180,12 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
         MonitorCommand::Add(args) => add(args, client, format).await,
         MonitorCommand::List(args) => list(args, client, format).await,
         MonitorCommand::Show(args) => {
-            show::print(&client.monitor(&args.name).await?, format);
+            let monitor = client.monitor(&args.name).await?;
+            let times = match format {
+                Format::Table => response_times(&monitor, client).await?,
+                Format::Json | Format::Yaml => Vec::new(),
+            };
+            show::print(&monitor, &times, format);
             Ok(exit::DONE)
         }
         MonitorCommand::Edit(args) => edit(args, client, format).await,
@@ -215,10 +226,8 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
 /// variable, is refused: it would watch the name's address and say nothing of it.
 fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1::MonitorSpec> {
     let mut parsed = flags.read(url.map(watching).unwrap_or_default(), EmptyText::Kept);
-    if let Some(v1::monitor_spec::Kind::Http(http)) = &parsed.message.kind
-        && flags.has("connect-to")
-        && http.connect_to.trim().is_empty()
-    {
+    let connect_to = flags.text("connect-to");
+    if connect_to.is_some_and(|address| address.trim().is_empty()) {
         let hint = "give an address like 192.0.2.10 or 192.0.2.10:8443, or leave it out";
         let empty = Failure::usage("`--connect-to` is empty", hint);
         parsed.errors.note::<()>(Err(empty));
@@ -239,7 +248,7 @@ fn watching(url: &str) -> v1::MonitorSpec {
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let parsed = read_new(&args.flags, Some(&args.http));
+    let parsed = read_new(&args.flags, None);
     let monitor = v1::Monitor {
         name: args.name.clone(),
         spec: Some(parsed.message),
@@ -289,12 +298,19 @@ fn warn_of_old_agents(monitor: &v1::Monitor) {
 }
 
 async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let spec = args.http.as_deref().map(watching).unwrap_or_default();
+    let spec = match args.flags.kind() {
+        // Which field `--max-latency` sets, the monitor's kind says.
+        None if args.flags.is_about_a_kind() => {
+            let kind = client.monitor(&args.name).await?.kind;
+            of_kind(&kind).ok_or_else(|| {
+                let message = format!("this version does not know the kind `{kind}`");
+                Failure::new(exit::FAILED, message, "update the command `vigilmon`")
+            })?
+        }
+        Some(_) | None => v1::MonitorSpec::default(),
+    };
     let parsed = args.flags.read(spec, EmptyText::Clears);
     let (spec, mut paths) = parsed.errors.or((parsed.message, parsed.mask))?;
-    if args.http.is_some() {
-        paths.push("spec.http.url".to_owned());
-    }
     if args.rename.is_some() {
         paths.push("name".to_owned());
     }
@@ -382,6 +398,24 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
         ),
     }
     Ok(exit::DONE)
+}
+
+/// How long its checks took in the last 24 hours, by region.
+async fn response_times(
+    monitor: &v1::Monitor,
+    client: &Client,
+) -> Result<Vec<v1::RegionResponseTimes>, Failure> {
+    let request = v1::GetResponseTimesRequest {
+        project: client.project.clone(),
+        monitor: monitor.id.clone(),
+        ..Default::default()
+    };
+    match client.results().get_response_times(request).await {
+        Ok(answer) => Ok(answer.into_inner().regions),
+        // An older coordinator does not know them.
+        Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
+        Err(status) => Err(status.into()),
+    }
 }
 
 async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<u8, Failure> {

@@ -134,6 +134,10 @@ fn line(event: &v1::Event, data: &Value) -> String {
             by => format!(": {} by {by}", text("transition", "kind")),
         },
         "incident.resolved" => format!(": {}", text("incident", "resolution")),
+        kind if kind.starts_with("monitor.") => {
+            let reason = data["warning"]["reason"]["text"].as_str();
+            format!(": {}", reason.unwrap_or_default())
+        }
         _ => String::new(),
     };
     format!(

@@ -3,10 +3,10 @@
 use vigilmon_common::notify::channel::event;
 use vigilmon_common::text::{self, InvalidValue};
 use vigilmon_common::{duration, scalar};
+use vigilmon_proto::keys::{Key, LISTS, OneOf, STEP, Table, ValueType};
 
 use super::problems::Problems;
 use super::tree::{Entry, Node, Place, Value};
-use crate::keys::{Key, LISTS, OneOf, STEP, Table, ValueType};
 
 /// What begins a key at the top that is left alone: a place for anchors.
 pub(super) const APART: &str = "x-";
@@ -181,6 +181,10 @@ impl Checking<'_> {
             (ValueType::Steps(_), Value::Map(_)) if node.is_item() => {
                 return self.map(node, &STEP, path);
             }
+            (_, Value::Null) if key.name == "accent" => {
+                Some("is empty: `#` begins a comment; write '#RRGGBB' in quotes".to_owned())
+            }
+            (_, Value::Null) if key.required => Some("is empty; give a value".to_owned()),
             (_, Value::Null) => Some("is empty; give a value, or leave the key out".to_owned()),
             (value, Value::List(items)) if value.is_pairs() || value.is_list() => {
                 let wrong = if value.is_pairs() { pair } else { single };

@@ -9,10 +9,12 @@ use vigilmon_common::duration;
 use vigilmon_common::name::Region;
 use vigilmon_proto::convert;
 use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::keys::{
+    CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+};
 use vigilmon_proto::v1;
 
 use super::messages::KEEP;
-use crate::keys::{CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STEP, Table, ValueType};
 
 /// A value of a document; maps keep their order.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,12 +55,15 @@ pub(crate) fn document(whole: &v1::Configuration) -> Document {
     let monitors = monitors.map(|it| object(&it.name, &MONITOR, it.spec.as_ref()));
     let heartbeats = whole.heartbeats.iter();
     let heartbeats = heartbeats.map(|it| object(&it.name, &HEARTBEAT, it.spec.as_ref()));
-    let lists: [Vec<Document>; 5] = [
+    let pages = whole.status_pages.iter();
+    let pages = pages.map(|it| object(&it.name, &STATUS_PAGE, Some(it)));
+    let lists: [Vec<Document>; 6] = [
         regions.collect(),
         channels.collect(),
         routes.collect(),
         monitors.collect(),
         heartbeats.collect(),
+        pages.collect(),
     ];
     let lists = LISTS
         .iter()
@@ -97,10 +102,14 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
     let text = |text: &str| (!text.is_empty() && text != default).then(|| text_of(text));
     match &key.value {
         ValueType::Text(field)
+        | ValueType::Image(field)
+        | ValueType::Certificates(field)
         | ValueType::Body(field)
         | ValueType::TimeZone(field)
         | ValueType::Joined(field) => text((field.get)(message)?),
-        ValueType::Secret(field) => text(kept((field.get)(message)?)),
+        ValueType::Secret(field) | ValueType::PrivateKey(field) => {
+            text(kept((field.get)(message)?))
+        }
         ValueType::Basic(field) => {
             let basic = (field.get)(message)?;
             text(&format!("{}:{}", basic.user, kept(&basic.password)))

@@ -10,9 +10,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use vigilmon_common::text;
+use vigilmon_proto::keys::LISTS;
 
 use crate::failure::{Failure, exit};
-use crate::keys::LISTS;
 use crate::whole_file::WholeFile;
 
 /// All files together, in bytes.
@@ -32,6 +32,8 @@ const ENDINGS: [&str; 2] = ["yaml", "yml"];
 pub(super) struct File {
     /// What messages call it.
     pub(super) name: String,
+    /// Where the files lie that it names.
+    pub(super) folder: PathBuf,
     /// What is in it, or why it cannot be read.
     pub(super) text: Result<String, Unreadable>,
 }
@@ -174,6 +176,7 @@ fn read(path: &Path, left: &mut u64) -> Result<File, Failure> {
         Some(STDIN) => "<stdin>".to_owned(),
         _ => path.display().to_string(),
     };
+    let folder = path.parent().unwrap_or(Path::new("")).to_owned();
     let source: std::io::Result<Box<dyn Read>> = if path.as_os_str() == STDIN {
         Ok(Box::new(std::io::stdin()))
     } else {
@@ -183,7 +186,7 @@ fn read(path: &Path, left: &mut u64) -> Result<File, Failure> {
     let read = source.and_then(|source| source.take(*left + 1).read_to_end(&mut bytes));
     if let Err(error) = read {
         let text = Err(Unreadable::whole(format!("cannot be read: {error}")));
-        return Ok(File { name, text });
+        return Ok(File { name, folder, text });
     }
     let length = bytes.len() as u64;
     if length > *left {
@@ -200,7 +203,7 @@ fn read(path: &Path, left: &mut u64) -> Result<File, Failure> {
         place: Some(error.place()),
         message: error.to_string(),
     });
-    Ok(File { name, text })
+    Ok(File { name, folder, text })
 }
 
 /// Refuses a file that exists: somebody may have written it by hand, with secrets that stand nowhere

@@ -4,17 +4,22 @@
 //! that everything is said at once.
 
 use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use vigilmon_common::{duration, redact, scalar, text};
 use vigilmon_proto::convert;
 use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::keys::{
+    CHANNEL, Field, HEARTBEAT, Key, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+};
+use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
 
 use super::check;
 use super::problems::Problems;
 use super::tree::{Entry, Node, Place, Value};
-use crate::keys::{CHANNEL, Field, HEARTBEAT, Key, MONITOR, REGION, ROUTE, STEP, Table, ValueType};
+use crate::{logo, pem};
 
 /// What stands for a secret that is stored.
 pub(super) const KEEP: &str = "keep";
@@ -28,11 +33,16 @@ pub(super) struct Messages {
     pub(super) wire: v1::Configuration,
     /// Where each name was given first, and in which list; by the list whose names it shares.
     names: HashMap<(&'static str, String), (&'static str, Place)>,
+    /// Where the files lie that the present one names.
+    folder: PathBuf,
+    /// How many bytes of pictures there are, as they are sent.
+    pictures: usize,
 }
 
 impl Messages {
-    /// Takes the objects of a document.
-    pub(super) fn take(&mut self, root: &Rc<Node>, problems: &mut Problems) {
+    /// Takes the objects of a document. The files that it names lie in the folder, unless they say where.
+    pub(super) fn take(&mut self, root: &Rc<Node>, folder: &Path, problems: &mut Problems) {
+        folder.clone_into(&mut self.folder);
         for node in items(root.get("regions")) {
             let (id, region) = self.object("regions", node, &REGION, problems);
             self.wire.regions.push(v1::Region { id, ..region });
@@ -61,6 +71,10 @@ impl Messages {
                 ..v1::Heartbeat::default()
             });
         }
+        for node in items(root.get("status_pages")) {
+            let (name, page) = self.object("status_pages", node, &STATUS_PAGE, problems);
+            self.wire.status_pages.push(v1::StatusPage { name, ..page });
+        }
     }
 
     /// The name of an object and the message that its keys make. It is checked, and noted where it stands.
@@ -71,11 +85,11 @@ impl Messages {
         table: &Table<M>,
         problems: &mut Problems,
     ) -> (String, M) {
-        let kind = list.trim_end_matches('s');
+        let kind = list.trim_end_matches('s').replace('_', " ");
         let name = node.get("name").and_then(|node| node.text());
         let name = name.unwrap_or_default().to_owned();
         let label = match name.as_str() {
-            "" => kind.to_owned(),
+            "" => kind,
             name => format!("{kind} {name}"),
         };
         let mut found = check::object(node, table, problems);
@@ -102,11 +116,77 @@ impl Messages {
                 }
             }
         }
-        problems.object(list, node, label, found.paths);
         let mut message = M::default();
         read(node, table, &mut message);
+        for wrong in self.files(node, table, "", &mut message) {
+            let text = format!("{label}: {}: {}", wrong.path, wrong.message);
+            problems.add(wrong.place, text);
+            found.paths.push(wrong.path);
+        }
+        problems.object(list, node, label, found.paths);
         (name, message)
     }
+
+    /// Reads the files that the keys of a map name; what cannot be read is returned.
+    fn files<M>(
+        &mut self,
+        map: &Node,
+        table: &Table<M>,
+        above: &str,
+        message: &mut M,
+    ) -> Vec<WrongFile> {
+        let mut wrong = Vec::new();
+        for key in table.keys {
+            let Some(node) = map.get(key.name) else {
+                continue;
+            };
+            let path = format!("{above}{}", key.name);
+            let text = node.text().unwrap_or_default();
+            let (field, read) = match &key.value {
+                ValueType::Kind(table, case) if (case.is)(message) => {
+                    wrong.extend(self.files(node, table, &format!("{path}."), message));
+                    continue;
+                }
+                ValueType::Image(field) => {
+                    let picture = self.picture(text);
+                    let picture = picture.map_err(|wrong| format!("{wrong}; {}", logo::REMEDY));
+                    (field, picture)
+                }
+                ValueType::PrivateKey(field) if text == KEEP => (field, Ok(MASK.to_owned())),
+                ValueType::Certificates(field) | ValueType::PrivateKey(field) => {
+                    (field, pem::read(text, &self.folder))
+                }
+                _ => continue,
+            };
+            match read {
+                Ok(read) => (field.set)(message, read),
+                Err(message) => wrong.push(WrongFile {
+                    place: node.place,
+                    path,
+                    message,
+                }),
+            }
+        }
+        wrong
+    }
+
+    /// A picture that a file names or holds. Small files could name more than fits into memory.
+    fn picture(&mut self, text: &str) -> Result<String, String> {
+        if self.pictures > CONFIGURATION_MAX {
+            return Err("all pictures together are too large".to_owned());
+        }
+        let url = logo::read(text, &self.folder)?;
+        self.pictures += url.len();
+        Ok(url)
+    }
+}
+
+/// A file that an object names and that cannot be read.
+struct WrongFile {
+    place: Place,
+    /// The key that names it.
+    path: String,
+    message: String,
 }
 
 /// The list that a list shares its names with.
@@ -210,8 +290,13 @@ fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
             let steps = items(Some(node)).iter().map(step);
             set(field, message, Some(steps.collect()));
         }
-        // The name is read with the object, and what lies in a map key by key.
-        ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) => {}
+        // The name and files are read with the object, and what lies in a map key by key.
+        ValueType::Name
+        | ValueType::Image(_)
+        | ValueType::Certificates(_)
+        | ValueType::PrivateKey(_)
+        | ValueType::Map(_)
+        | ValueType::Kind(..) => {}
     }
 }
 

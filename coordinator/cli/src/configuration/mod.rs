@@ -6,7 +6,7 @@
 //!
 //! Everything wrong in all files is said at once, each with file, line and column: what the files
 //! alone show is found here, what needs the coordinator is found there and led back to its place.
-//! The tables of keys ([`crate::keys`]) say what may stand where.
+//! The tables of keys ([`vigilmon_proto::keys`]) say what may stand where.
 
 mod check;
 mod environment;
@@ -122,8 +122,8 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
         let (before, mut says) = (problems.len(), false);
         for root in tree::parse(index, text, env, &mut problems) {
             check::document(&root, &mut problems);
-            wanted.take(&root, &mut problems);
-            says |= names(&root, &["regions", "channels", "routes"]);
+            wanted.take(&root, &file.folder, &mut problems);
+            says |= names(&root, &["regions", "channels", "routes", "status_pages"]);
             let watched = names(&root, &["monitors", "heartbeats"]);
             says |= watched;
             names_watched |= watched;

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use vigilmon_common::heartbeat::Spelling;
+use vigilmon_common::status_page::EntryParts;
 use vigilmon_common::text::Lookalike;
 use vigilmon_proto::v1;
 
@@ -144,7 +145,12 @@ impl Problems {
     pub(crate) fn take_coordinators(&mut self, problems: Vec<v1::ConfigProblem>) {
         for problem in problems {
             // It may stand where reading ended.
-            if self.is_partial && problem.message.contains("does not exist") {
+            let is_missing = |said: &str| problem.message.contains(said);
+            if self.is_partial
+                && ["does not exist", "there is no "]
+                    .into_iter()
+                    .any(is_missing)
+            {
                 continue;
             }
             let text = match (
@@ -333,10 +339,25 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
         }
     }
     match &node.value {
-        Value::List(items) => items.iter().find_map(|item| meant(item, message)),
+        Value::List(items) => {
+            let whole = items.iter().find_map(|item| meant(item, message));
+            whole.or_else(|| {
+                items
+                    .iter()
+                    .map(Rc::as_ref)
+                    .find(|item| shows(item, message))
+            })
+        }
         Value::Null | Value::Scalar { .. } | Value::Map(_) => None,
     }
     .unwrap_or(node)
+}
+
+/// Whether an item is an entry of a status page with a name that a message repeats.
+fn shows(item: &Node, message: &str) -> bool {
+    let parts = EntryParts::of(item.text().unwrap_or_default());
+    let mut names = [Some(parts.name), parts.public].into_iter().flatten();
+    names.any(|name| !name.is_empty() && message.contains(&format!("`{name}`")))
 }
 
 /// The text that a message repeats.

@@ -3,9 +3,11 @@
 
 use serde_json::{Map, Value, json};
 use vigilmon_common::notify::channel::event;
+use vigilmon_proto::keys::{
+    CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+};
 
 use super::check::APART;
-use crate::keys::{CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STEP, Table, ValueType};
 
 /// The schema.
 pub(crate) fn schema() -> Value {
@@ -15,6 +17,7 @@ pub(crate) fn schema() -> Value {
         table(&ROUTE),
         table(&MONITOR),
         table(&HEARTBEAT),
+        table(&STATUS_PAGE),
     ];
     let lists = LISTS.iter().zip(items).map(|((name, help), items)| {
         let mut schema = list(items);
@@ -84,6 +87,9 @@ fn value<M>(value: &ValueType<M>) -> Value {
     match value {
         ValueType::Name
         | ValueType::Text(_)
+        | ValueType::Image(_)
+        | ValueType::Certificates(_)
+        | ValueType::PrivateKey(_)
         | ValueType::Body(_)
         | ValueType::TimeZone(_)
         | ValueType::Secret(_)

@@ -1,18 +1,24 @@
+use vigilmon_proto::keys::{
+    CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+};
+
 use super::files::File;
 use super::*;
-use crate::keys::{CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STEP, Table, ValueType};
 
 mod heartbeats;
 mod spellings;
+mod status_pages;
+
+fn file(name: &str, text: &str) -> File {
+    File {
+        name: name.to_owned(),
+        folder: PathBuf::new(),
+        text: Ok(text.to_owned()),
+    }
+}
 
 fn texts(files: &[(&str, &str)]) -> Read {
-    let files = files
-        .iter()
-        .map(|(name, text)| File {
-            name: (*name).to_owned(),
-            text: Ok((*text).to_owned()),
-        })
-        .collect();
+    let files = files.iter().map(|(name, text)| file(name, text)).collect();
     read_texts(files, &|name| {
         (name == "TOKEN").then(|| "hunter2".to_owned())
     })
@@ -124,14 +130,14 @@ routes: x
             "a.yaml:7:7: monitor api: http.expect_statuz: `expect_statuz` is no key of an HTTP check; did you mean `expect_status`?",
             "a.yaml:8:25: monitor api: http.follow_redirects: a whole number is expected, not `many`",
             "a.yaml:9:17: monitor api: http.insecure: true or false is expected, not `maybe`",
-            "a.yaml:10:12: monitor api: every: `30` has no unit; write 30s, 30m or 30h",
+            "a.yaml:10:12: monitor api: every: `30` has no unit; write 30s, 30m, 30h or 30d",
             "a.yaml:11:15: monitor api: severity: `bad` is not one of critical, warning, info",
             "a.yaml:12:11: monitor api: is given twice; first at a.yaml:4:11",
             "a.yaml:13:5: monitor api: htpp: `htpp` is no key of a monitor; did you mean `http`?",
             "a.yaml:14:5: monitor: name: is missing: a monitor needs it",
             "a.yaml:14:11: monitor: http: a map is expected, not a list",
             "a.yaml:15:13: monitor: labels: a text without `=`; write key: value, or key=value",
-            "a.yaml:16:1: `colour` is no key of a configuration: regions, channels, routes, monitors, heartbeats",
+            "a.yaml:16:1: `colour` is no key of a configuration: regions, channels, routes, monitors, heartbeats, status_pages",
             "a.yaml:17:9: routes: a list is expected",
         ]
     );
@@ -223,10 +229,10 @@ fn a_variable_that_is_not_set_is_named_with_its_place() {
 #[test]
 fn a_variable_cannot_become_more_than_text() {
     let read = read_texts(
-        vec![File {
-            name: "a.yaml".to_owned(),
-            text: Ok("monitors: [{name: api, http: {url: x, body: '${BODY}'}}]".to_owned()),
-        }],
+        vec![file(
+            "a.yaml",
+            "monitors: [{name: api, http: {url: x, body: '${BODY}'}}]",
+        )],
         &|_| Some("x'}}, {name: evil, http: {url: y}}]".to_owned()),
     );
     assert_eq!(read.wanted.monitors.len(), 1);
@@ -404,11 +410,12 @@ fn every_flag_has_its_key() {
             command.find_subcommand(name).unwrap().clone()
         })
     };
-    let objects: [(&[&str], Vec<&str>); 4] = [
+    let objects: [(&[&str], Vec<&str>); 5] = [
         (&["monitor", "add"], keys_of(&MONITOR)),
         (&["heartbeat", "add"], keys_of(&HEARTBEAT)),
         (&["channel", "add"], keys_of(&CHANNEL)),
         (&["route", "add"], keys_of(&ROUTE)),
+        (&["status-page", "add"], keys_of(&STATUS_PAGE)),
     ];
     for (path, keys) in objects {
         for flag in at(path).get_arguments().filter_map(clap::Arg::get_long) {
@@ -438,9 +445,10 @@ fn every_key_is_documented() {
         keys_of(&ROUTE),
         keys_of(&MONITOR),
         keys_of(&HEARTBEAT),
+        keys_of(&STATUS_PAGE),
     ];
-    // Other names of a key are taken, but not documented.
-    let others = ["label", "monitors"];
+    // Another name of a key is taken, but not documented.
+    let others = ["label"];
     let names = keys
         .concat()
         .into_iter()

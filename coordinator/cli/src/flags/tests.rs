@@ -33,6 +33,68 @@ fn only_what_was_given_is_named() {
 }
 
 #[test]
+fn a_flag_that_kinds_share_sets_the_field_of_the_kind_that_is_meant() {
+    let mask = |words: &[&str]| read::<v1::MonitorSpec>(words, EmptyText::Kept).mask;
+    let latency = ["--max-latency", "2s"];
+    let of = |kind: [&'static str; 2]| mask(&[&latency[..], &kind].concat());
+    assert_eq!(
+        of(["--http", "https://example.com"]),
+        ["spec.http.url", "spec.http.max_latency"]
+    );
+    assert_eq!(
+        of(["--tcp", "db:5432"]),
+        ["spec.check.tcp.address", "spec.check.max_latency"]
+    );
+    // Without such a flag the message says what it is.
+    let flags = try_flags::<v1::MonitorSpec>(&latency).unwrap();
+    let tls = of_kind::<v1::MonitorSpec>("tls").unwrap();
+    let parsed = flags.read(tls, EmptyText::Clears);
+    assert_eq!(parsed.mask, ["spec.check.max_latency"]);
+    assert!(flags.is_about_a_kind() && flags.kind().is_none());
+    assert!(of_kind::<v1::MonitorSpec>("telepathy").is_none());
+}
+
+#[test]
+fn a_flag_of_another_kind_is_said_with_everything_else_that_is_wrong() {
+    let words = [
+        "--tcp",
+        "db:5432",
+        "--method",
+        "GET",
+        "--service",
+        "a",
+        "--label",
+        "b",
+    ];
+    let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Kept);
+    let refused = parsed.errors.or(()).unwrap_err();
+    let said = [
+        "--label: `b` has no `=`",
+        "--method: a TCP check has no such option",
+        "--service: a TCP check has no such option",
+    ];
+    assert_eq!(refused.messages, said);
+    assert_eq!(refused.remedies[1], "leave it out; it goes with --http");
+}
+
+/// clap knows a flag once, whatever kinds have it.
+#[test]
+fn kinds_that_share_a_flag_read_it_alike() {
+    for (key, flag) in flags::<v1::MonitorSpec>() {
+        for kind in kinds::<v1::MonitorSpec>() {
+            let Some(other) = kind.key(flag.id()) else {
+                continue;
+            };
+            let is_same =
+                std::mem::discriminant(&key.value) == std::mem::discriminant(&other.value);
+            assert!(is_same, "{} of {}", flag.name(), kind.name);
+            let help = other.flag.as_ref().map(|flag| flag.help);
+            assert_eq!(help, Some(flag.help), "{}", flag.name());
+        }
+    }
+}
+
+#[test]
 fn an_edit_takes_a_list_away_with_an_empty_text() {
     let words = ["--contains", "", "--json", "", "--json", "$.a == 1"];
     let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Clears);
@@ -53,6 +115,36 @@ fn a_route_passes_over_empty_texts() {
     assert_eq!(parsed.mask, ["severities", "to", "then"]);
     assert!(parsed.message.severities.is_empty() && parsed.message.then.len() == 1);
     assert_eq!(parsed.message.to, ["a", "b"]);
+}
+
+#[test]
+fn a_status_page_takes_its_entries_with_commas_between() {
+    let words = [
+        "--title",
+        "Acme",
+        "--monitors",
+        "Core/api=Public API,shop",
+        "--language",
+        "DE",
+        "--accent",
+        "",
+    ];
+    let parsed = read::<v1::StatusPage>(&words, EmptyText::Clears);
+    assert!(parsed.errors.is_empty());
+    assert_eq!(parsed.mask, ["title", "monitors", "accent", "language"]);
+    assert_eq!(
+        parsed.message.monitors,
+        ["Core/api=Public API".to_owned(), "shop".to_owned()]
+    );
+    assert_eq!(parsed.message.language(), v1::Language::De);
+    let wrong = ["--language", "it", "--logo", "missing.png"];
+    let refused = read::<v1::StatusPage>(&wrong, EmptyText::Kept).errors;
+    let said = refused.or(()).unwrap_err().messages;
+    assert!(
+        said[0].starts_with("--logo: missing.png cannot be read: "),
+        "{said:?}"
+    );
+    assert_eq!(said[1..], ["--language: `it` is no language"]);
 }
 
 #[test]

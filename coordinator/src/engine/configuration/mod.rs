@@ -5,12 +5,12 @@
 //! since: applies never interleave, and the owner never checks ten thousand drafts while agents
 //! wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft};
-use vigilmon_common::id::{ChannelId, RouteId};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId, StatusPageId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::{Name, Region};
@@ -18,6 +18,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unheard, Watched};
+use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 
 use super::directory::Directory;
 use crate::store::RegionRecord;
@@ -40,6 +41,8 @@ pub struct Configuration {
     pub channels: BTreeMap<ChannelId, Channel>,
     /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
+    /// Status pages.
+    pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// Regions.
     pub regions: BTreeMap<Region, RegionRecord>,
 }
@@ -50,6 +53,16 @@ impl Configuration {
     pub fn channel_named(&self, name: &str) -> Option<&Channel> {
         let name = Name::parse(name).ok()?;
         self.channels.values().find(|c| c.name == name)
+    }
+
+    /// The names of all monitors and heartbeats.
+    #[must_use]
+    pub fn watched_names(&self) -> HashMap<MonitorId, Name> {
+        let monitors = self.monitors.values();
+        let monitors = monitors.map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.heartbeats.values();
+        let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
+        monitors.chain(heartbeats).collect()
     }
 
     /// What exists once a plan is carried out; only the mark is still the former one.
@@ -140,6 +153,8 @@ pub struct Wanted {
     pub monitors: Vec<MonitorDraft>,
     /// Heartbeats.
     pub heartbeats: Vec<HeartbeatDraft>,
+    /// Status pages.
+    pub status_pages: Vec<StatusPageDraft>,
     /// Monitors and heartbeats with all of these labels go when they are not named.
     pub prune: Option<BTreeMap<String, String>>,
 }
@@ -180,6 +195,11 @@ impl Directory {
                 .collect(),
             channels: self.channels().clone(),
             routes: self.routes().clone(),
+            status_pages: self
+                .status_pages()
+                .values()
+                .map(|one| (one.page.id, one.page.clone()))
+                .collect(),
             regions: self.regions().clone(),
         }
     }
@@ -206,6 +226,9 @@ impl Directory {
         }
         for one in self.routes().values() {
             enter(b'r', one.id.as_bytes(), one.version);
+        }
+        for one in self.status_pages().values() {
+            enter(b's', one.page.id.as_bytes(), one.page.version);
         }
         for one in self.regions().values() {
             enter(b'g', one.region.as_str().as_bytes(), 0);

@@ -9,12 +9,13 @@ use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
-use vigilmon_common::id::{ChannelId, RouteId};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
@@ -22,6 +23,7 @@ use self::watched::Watched;
 use super::{Configuration, Wanted, WantedChannel, WantedRegion};
 use crate::store::RegionRecord;
 
+mod status_pages;
 mod watched;
 
 /// Longest name of a region for people.
@@ -55,6 +57,8 @@ pub struct Plan {
     pub heartbeats: Vec<Save<Arc<Heartbeat>>>,
     /// Heartbeats to remove.
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
+    /// Status pages to save.
+    pub status_pages: Vec<Save<StatusPage>>,
     /// How many objects were named that stay as they are.
     pub unchanged: usize,
 }
@@ -70,6 +74,16 @@ impl Plan {
             && self.gone.is_empty()
             && self.heartbeats.is_empty()
             && self.gone_heartbeats.is_empty()
+            && self.status_pages.is_empty()
+    }
+
+    /// The monitors and heartbeats that it saves, with their names.
+    pub fn saved_names(&self) -> impl Iterator<Item = (MonitorId, Name)> {
+        let monitors = self.monitors.iter().map(|save| &save.now);
+        let monitors = monitors.map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.heartbeats.iter().map(|save| &save.now);
+        let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
+        monitors.chain(heartbeats)
     }
 }
 
@@ -81,6 +95,8 @@ pub(crate) struct PlanInput<'a> {
     pub(crate) addresses: Option<&'a AddressPolicy>,
     /// When.
     pub(crate) now: Time,
+    /// Where people reach the coordinator.
+    pub(crate) public_url: &'a str,
     /// Makes the token of a new heartbeat.
     pub(crate) new_token: &'a dyn Fn() -> PingToken,
 }
@@ -105,6 +121,7 @@ pub(crate) fn plan(
     let channels = planner.channels(&wanted.channels);
     let watched = planner.watched(wanted, &regions, &channels);
     planner.routes(&wanted.routes, &channels, &watched);
+    planner.status_pages(&wanted.status_pages, &watched);
     planner.problems.or(planner.out)
 }
 

@@ -65,6 +65,7 @@ fn planned(
         on,
         addresses: None,
         now: Time::EPOCH,
+        public_url: "http://127.0.0.1:8440/",
         new_token: &new_token,
     };
     plan(&input, wanted, vigilmon_common::problem::Problems::none())
@@ -186,6 +187,7 @@ fn what_is_wrong_still_counts_as_there() {
         on: &on,
         addresses: None,
         now: Time::EPOCH,
+        public_url: "http://127.0.0.1:8440/",
         new_token: &new_token,
     };
     let said = fields(plan(&input, &wanted, noted));

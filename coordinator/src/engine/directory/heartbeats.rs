@@ -191,6 +191,7 @@ impl Directory {
 
     pub(crate) fn remove_heartbeat(&mut self, id: MonitorId) {
         self.heartbeats.remove(id);
+        self.status_pages.forget(id);
     }
 
     pub(crate) fn put_ping_key(&mut self, key: PingKeyRecord) {

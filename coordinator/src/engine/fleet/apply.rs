@@ -91,6 +91,9 @@ impl Fleet {
         for save in &plan.routes {
             directory.put_route(save.now.clone());
         }
+        for save in &plan.status_pages {
+            directory.put_status_page(save.now.clone());
+        }
         for gone in &plan.gone {
             directory.remove_monitor(gone.id);
         }
@@ -151,6 +154,11 @@ fn changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
         let (id, name) = (gone.id.to_string(), gone.spec.name.as_str());
         let change = Change::RemoveHeartbeat(gone.id);
         enter(change, "heartbeat", "remove", id, name);
+    }
+    for save in &plan.status_pages {
+        let (id, name) = (save.now.id.to_string(), save.now.slug.as_str());
+        let change = Change::PutStatusPage(Box::new(save.now.clone()));
+        enter(change, "status_page", action(save, "create"), id, name);
     }
     changes
 }

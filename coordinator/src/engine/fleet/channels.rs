@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use vigilmon_common::fleet::system::cause_key;
-use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, check_fallback};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
@@ -22,10 +22,12 @@ use crate::store::{Change, DeliveryRecord};
 
 /// A settled message as a row of its own: the same key and body, tried anew. It owes nobody a copy.
 fn row_again(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
+    let is_test = record.is_test();
     let kept = record.message?;
     let subject = match record.incident {
         Some(incident) => RowSubject::Incident(incident),
-        None => RowSubject::Test(record.key.clone()),
+        None if is_test => RowSubject::Test(record.key.clone()),
+        None => RowSubject::Warning(resent_warning_id(&record.key)),
     };
     Some(Row {
         purpose: kept.copy_of.map_or(Purpose::Notice, Purpose::Fallback),
@@ -110,7 +112,7 @@ impl Fleet {
         reference: &str,
     ) -> Result<(), Failure> {
         let channel = self.find_channel(reference)?;
-        let users = self.users_of(channel.id);
+        let users = self.directory.read().users_of_channel(channel.id);
         if !users.is_empty() {
             return Err(CommandError::Refused {
                 message: format!(
@@ -290,25 +292,5 @@ impl Fleet {
         };
         check_fallback(channel, found.id, directory.channels())?;
         Ok(Some(found.id))
-    }
-
-    fn users_of(&self, id: ChannelId) -> Vec<String> {
-        let directory = self.directory.read();
-        let leads_here =
-            |r: &&Route| r.to.contains(&id) || r.then.iter().any(|step| step.to.contains(&id));
-        let routes = directory.routes().values().filter(leads_here);
-        let monitors = directory.monitors().filter(|m| m.spec.notify.contains(&id));
-        let names = |h: &&Arc<Heartbeat>| h.spec.notify.contains(&id);
-        let heartbeats = directory.heartbeats().filter(names);
-        let fallbacks = directory
-            .channels()
-            .values()
-            .filter(|c| c.fallback == Some(id));
-        routes
-            .map(|r| format!("route `{}`", r.name))
-            .chain(monitors.map(|m| format!("monitor `{}`", m.spec.name)))
-            .chain(heartbeats.map(|h| format!("heartbeat `{}`", h.spec.name)))
-            .chain(fallbacks.map(|c| format!("channel `{}`", c.name)))
-            .collect()
     }
 }

@@ -184,9 +184,8 @@ impl Fleet {
     ) -> Result<HeartbeatSpec, Problems> {
         let channels = self.directory.read().channel_names();
         let checked = draft.check(&Known {
-            regions: None,
             channels: Some(&channels),
-            addresses: None,
+            ..Known::default()
         });
         let Some(taken) = self.slug_problem(draft, former) else {
             return checked;

@@ -19,6 +19,7 @@ use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, owner_of, same_version};
 use crate::engine::owner::{AgentStatusChange, ShardMessage};
 use crate::store::Change;
+use crate::tls::client_certificate;
 
 impl Fleet {
     pub(crate) async fn create_monitor(
@@ -213,6 +214,7 @@ impl Fleet {
             regions: Some(&regions),
             channels: Some(&channels),
             addresses: self.context.probe_addresses.as_deref(),
+            client_certificates: Some(client_certificate::check),
         })
     }
 

@@ -9,6 +9,7 @@ use vigilmon_common::incident::{
     AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Standing, Subject,
 };
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
@@ -229,7 +230,7 @@ impl Fleet {
         }
         let commit = out.commit(&self.context, |_| None).await;
         commit.map_err(Failure::Store)?;
-        out.hand_over(&self.context);
+        out.hand_over(&self.context, || {});
         Ok(())
     }
 
@@ -246,7 +247,8 @@ impl Fleet {
         });
         changes.push(Change::PutIncident(Box::new(incident.clone())));
         changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
-        changes.extend(events::change(&incident, &directory.public_url));
+        let event = Body::of_transition(&incident, &directory.public_url);
+        changes.extend(event.map(events::change));
         self.commit(changes).await?;
         tracing::warn!(
             incident = %incident.id,

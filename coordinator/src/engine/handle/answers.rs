@@ -10,6 +10,7 @@ use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::schedule::CheckSpec;
 use vigilmon_common::session::messages::{CheckNow, Target};
@@ -18,6 +19,7 @@ use vigilmon_runtime::supervisor::Policy;
 
 use super::Handle;
 use crate::engine::command::CommandError;
+use crate::tls::client_certificate;
 
 /// Checks that may be waited for at once; more are refused.
 const WAITING_MAX: usize = 1000;
@@ -135,18 +137,24 @@ impl Handle {
     fn spec_of(&self, target: CheckTarget) -> Result<MonitorSpec, CommandError> {
         match target {
             CheckTarget::Monitor(reference) => Ok(self.monitor(&reference)?.spec.clone()),
-            CheckTarget::Inline(draft) => {
-                let directory = self.directory.read();
-                let regions: Vec<Region> = directory.regions().keys().cloned().collect();
-                let channels = directory.channel_names();
-                let known = Known {
-                    regions: Some(&regions),
-                    channels: Some(&channels),
-                    addresses: None,
-                };
-                Ok(draft.check(&known)?)
-            }
+            CheckTarget::Inline(draft) => Ok(self.check_draft(&draft)?),
         }
+    }
+
+    /// What a draft would be, by the regions and channels that exist.
+    ///
+    /// # Errors
+    /// Everything that is wrong with it.
+    pub fn check_draft(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
+        let directory = self.directory.read();
+        let regions: Vec<Region> = directory.regions().keys().cloned().collect();
+        let channels = directory.channel_names();
+        draft.check(&Known {
+            regions: Some(&regions),
+            channels: Some(&channels),
+            addresses: None,
+            client_certificates: Some(client_certificate::check),
+        })
     }
 
     fn ask(

@@ -158,10 +158,12 @@ impl Handle {
         noted: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
+        let routing = self.routing();
         let input = PlanInput {
             on,
             addresses: self.context.probe_addresses.as_deref(),
             now: self.context.clock.now(),
+            public_url: &routing.public_url,
             new_token,
         };
         plan(&input, wanted, noted)

@@ -18,7 +18,7 @@ use super::Handle;
 use crate::engine::command::{Actor, CommandError, Object, not_found, send};
 use crate::engine::directory::{PingTarget, SlugRefusal};
 use crate::engine::heartbeats::{
-    Arrived, Hearing, HeartbeatMessage, Knocks, PingRefusal, Reading, Said,
+    HeartbeatMessage, InFlightPing, IntakeStatus, PingMessage, PingRefusal, PingRequest,
 };
 use crate::engine::statuses::HeartbeatStatuses;
 use crate::store::{PingKeyRecord, StoreError};
@@ -27,16 +27,10 @@ use crate::token;
 impl Handle {
     // ---- pings
 
-    /// Whether pings can reach us; doors say so.
+    /// Whether pings can come in; the servers say so.
     #[must_use]
-    pub const fn hearing(&self) -> &Hearing {
-        &self.heartbeats.hearing
-    }
-
-    /// Where the door of pings says who knocks.
-    #[must_use]
-    pub fn knocks(&self) -> Knocks {
-        Knocks::new(self.hearing().clone(), self.context.clock.clone())
+    pub const fn intake(&self) -> &IntakeStatus {
+        &self.heartbeats.intake
     }
 
     /// What a token in a ping URL is for.
@@ -59,9 +53,9 @@ impl Handle {
     /// The head of a ping's request was just read: its time is now, and no deadline of the
     /// heartbeat from now on fires before it is applied or dropped.
     #[must_use]
-    pub fn begin_ping(&self, heartbeat: MonitorId) -> Reading {
+    pub fn begin_ping(&self, heartbeat: MonitorId) -> InFlightPing {
         self.heartbeats
-            .readings
+            .in_flight
             .begin(heartbeat, &self.context.clock)
     }
 
@@ -69,17 +63,17 @@ impl Handle {
     ///
     /// # Errors
     /// Its heartbeat is gone, too many pings wait, or the engine stops.
-    pub async fn ping(&self, reading: Reading, said: Said) -> Result<(), PingRefusal> {
+    pub async fn ping(&self, ping: InFlightPing, request: PingRequest) -> Result<(), PingRefusal> {
         let (done, answer) = oneshot::channel();
-        let arrived = Box::new(Arrived {
-            reading,
-            said,
+        let message = Box::new(PingMessage {
+            ping,
+            request,
             done,
         });
         let sent = self
             .heartbeats
             .mailbox
-            .try_send(HeartbeatMessage::Ping(arrived));
+            .try_send(HeartbeatMessage::Ping(message));
         match sent {
             Ok(()) => answer.await.unwrap_or(Err(PingRefusal::Stopping)),
             Err(TrySendError::Full(_)) => Err(PingRefusal::Overloaded),

@@ -61,13 +61,13 @@ impl Checkpoint {
         self.underway.is_none() && self.pings > 0 && (aged || self.pings >= PINGS_MAX)
     }
 
-    /// Begins one that has all pings up to the number `up_to`, and those read before `heard`.
-    fn begin(&mut self, up_to: u64, heard: Time, now: Duration) {
+    /// Begins one that has all pings up to the number `up_to`, and those read before `read_by`.
+    fn begin(&mut self, up_to: u64, read_by: Time, now: Duration) {
         self.began_at = now;
         self.pings = 0;
         let mut left = std::mem::take(&mut self.dirty);
         let wanted = self.wanted.drain(..);
-        let mut waiting: Vec<_> = wanted.map(|done| (done, heard)).collect();
+        let mut waiting: Vec<_> = wanted.map(|done| (done, read_by)).collect();
         if let Some(former) = self.underway.take() {
             // What is left of one that is under way belongs to this one then.
             left.extend(former.left);
@@ -95,14 +95,19 @@ impl Owner {
     fn applied_until(&self) -> Time {
         // In this order: a ping that is read from now on is later than the clock's present time.
         let now = self.context.clock.now();
-        self.readings.oldest().map_or(now, |oldest| now.min(oldest))
+        self.in_flight
+            .oldest()
+            .map_or(now, |oldest| now.min(oldest))
     }
 
     async fn slice(&mut self) -> anyhow::Result<()> {
         // Who waits for it wants the mark as of now.
         let is_waited_for = |underway: &Underway| !underway.waiting.is_empty();
         let is_wanted = self.checkpoint.underway.as_ref().is_some_and(is_waited_for);
-        let mark = is_wanted.then(|| self.last_mark()).flatten();
+        let mark = match is_wanted {
+            true => self.mark_older_than(Duration::ZERO),
+            false => None,
+        };
         let Some(underway) = &mut self.checkpoint.underway else {
             return Ok(());
         };
@@ -127,17 +132,18 @@ impl Owner {
         if let Some(up_to) = finished {
             self.context.stores.history.forget_pings(up_to).await?;
             let done = self.checkpoint.underway.take();
-            for (done, heard) in done.into_iter().flat_map(|done| done.waiting) {
+            for (done, read_by) in done.into_iter().flat_map(|done| done.waiting) {
                 // Whoever wanted it may have gone.
-                let _ = done.send(heard);
+                let _ = done.send(read_by);
             }
         }
         Ok(())
     }
 
-    /// At an orderly stop: a start has nothing to apply again, and knows until when we listened.
+    /// At an orderly stop: a start has nothing to apply again, and knows until when pings could
+    /// come in.
     pub(super) async fn end(&mut self) -> anyhow::Result<()> {
-        if let Some(mark) = self.last_mark() {
+        if let Some(mark) = self.mark_older_than(Duration::ZERO) {
             // First, since a stop may have no patience for the rest.
             self.context.stores.state.commit(vec![mark]).await?;
         }

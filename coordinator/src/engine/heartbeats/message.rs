@@ -9,12 +9,12 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 
-use super::readings::Reading;
+use super::in_flight::InFlightPing;
 use crate::engine::command::OperatorAction;
 
 /// What a ping's request says.
 #[derive(Clone, Debug)]
-pub struct Said {
+pub struct PingRequest {
     /// What it means.
     pub signal: Signal,
     /// Which run it is about; checked by [`vigilmon_common::heartbeat::is_rid`].
@@ -48,9 +48,9 @@ pub enum PingRefusal {
 }
 
 /// A ping on its way to the disk.
-pub(crate) struct Arrived {
-    pub(crate) reading: Reading,
-    pub(crate) said: Said,
+pub(crate) struct PingMessage {
+    pub(crate) ping: InFlightPing,
+    pub(crate) request: PingRequest,
     /// Answered when it is durable and applied.
     pub(crate) done: oneshot::Sender<Result<(), PingRefusal>>,
 }
@@ -58,7 +58,7 @@ pub(crate) struct Arrived {
 /// What the owner of heartbeats is told.
 pub(crate) enum HeartbeatMessage {
     /// A ping, to be stored, applied and answered.
-    Ping(Box<Arrived>),
+    Ping(Box<PingMessage>),
     /// A heartbeat was created or changed; it is committed already.
     Saved(Arc<Heartbeat>),
     /// A heartbeat is being removed: what is open closes now.

@@ -2,31 +2,31 @@
 //! incidents of heartbeats.
 //!
 //! The order of every group: pings are numbered, stored and synced; all go through
-//! [`HeartbeatState::on`](vigilmon_common::heartbeat::HeartbeatState::on); spells in which nothing
-//! could be heard are told; deadlines fire that no ping on its way can meet any more; what must last
-//! is committed and synced; then pings are answered, the notifier is woken, pages are told.
+//! [`HeartbeatState::on`](vigilmon_common::heartbeat::HeartbeatState::on); own downtime is told to
+//! all; deadlines fire, as [`Deadlines`](vigilmon_common::heartbeat::Deadlines) says; what must
+//! last is committed and synced; then pings are answered, the notifier is woken, pages are told.
 //!
 //! What pings alone change is not committed with them: the log brings it back. Checkpoints keep
 //! the log short.
 
+mod availability;
 mod checkpoint;
-mod downtime;
-mod hearing;
-mod listening;
+mod in_flight;
+mod intake;
 mod message;
 mod owner;
 mod pings;
-mod readings;
+mod unobserved;
 
 use tokio::sync::mpsc;
 
-pub(crate) use downtime::OwnDowntime;
-pub use hearing::{Hearing, Knock, Knocks};
-pub(crate) use message::{Arrived, HeartbeatMessage};
-pub use message::{PingRefusal, Said};
+pub use in_flight::InFlightPing;
+pub(crate) use in_flight::InFlightPings;
+pub use intake::{IntakeStatus, LimitReached};
+pub(crate) use message::{HeartbeatMessage, PingMessage};
+pub use message::{PingRefusal, PingRequest};
 pub(crate) use owner::Owner;
-pub use readings::Reading;
-pub(crate) use readings::Readings;
+pub(crate) use unobserved::OwnDowntime;
 
 use super::statuses::HeartbeatStatuses;
 
@@ -38,12 +38,12 @@ pub(crate) const MAILBOX: usize = 8192;
 pub(crate) struct Heartbeats {
     /// What it is told.
     pub(crate) mailbox: mpsc::Sender<HeartbeatMessage>,
-    /// Pings that are being read.
-    pub(crate) readings: Readings,
+    /// Pings that are being read or stored.
+    pub(crate) in_flight: InFlightPings,
     /// How each heartbeat stands.
     pub(crate) statuses: HeartbeatStatuses,
-    /// Whether pings can reach us.
-    pub(crate) hearing: Hearing,
+    /// Whether pings can come in.
+    pub(crate) intake: IntakeStatus,
 }
 
 #[cfg(test)]

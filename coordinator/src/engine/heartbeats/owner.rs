@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::heartbeat::{
-    Bodies, Deadlines, Durable, Effect, Heartbeat, HeartbeatState, Input, Listening, MARK_EVERY,
-    StatusSummary,
+    Availability, Bodies, Deadlines, Durable, Effect, Heartbeat, HeartbeatState, Input, Intake,
+    MARK_EVERY, StatusSummary,
 };
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Refusal;
@@ -17,9 +17,9 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::checkpoint::Checkpoint;
-use super::downtime::{OwnDowntime, Unheard};
 use super::message::HeartbeatMessage;
-use super::{Hearing, HeartbeatStatuses, Heartbeats, Readings};
+use super::unobserved::{OwnDowntime, UnobservedPings};
+use super::{HeartbeatStatuses, Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::OperatorAction;
 use crate::engine::context::EngineContext;
 use crate::engine::pending_commit::{PendingCommit, views};
@@ -29,9 +29,9 @@ use crate::store::Change;
 const GROUP_MAX: usize = 4096;
 /// Deadlines that fire in one commit.
 const FIRE_MAX: usize = 1000;
-/// The longest sleep while there are heartbeats: whether we listen is looked at so often.
-const SLEEP_MAX: Duration = Duration::from_secs(1);
-/// A deadline that a ping on its way may meet is looked at again after this.
+/// How often the clocks are looked at while there are heartbeats.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A deadline that an in-flight ping may meet is looked at again after this.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
 /// How often the cache is told of pings that changed no status.
 const SHOW_EVERY: Duration = Duration::from_secs(1);
@@ -50,25 +50,19 @@ pub(super) struct Kept {
 /// See the module.
 pub(crate) struct Owner {
     pub(super) context: EngineContext,
-    pub(super) readings: Readings,
+    pub(super) in_flight: InFlightPings,
     pub(super) statuses: HeartbeatStatuses,
     pub(super) kept: HashMap<MonitorId, Kept>,
     pub(super) deadlines: Deadlines,
     pub(super) bodies: Bodies,
-    pub(super) listening: Listening,
-    /// Since when no ping can reach us; and whether that was so at the last look.
-    pub(super) deaf_since: watch::Receiver<Option<Time>>,
-    pub(super) is_deaf: bool,
-    /// Who knocks; and since when somebody may have who was not heard at the last look.
-    pub(super) hearing: Hearing,
-    pub(super) waits: Option<Time>,
-    /// Up to when all was heard that knocked, at the last look; and when that was last stored.
-    pub(super) looked_at: Time,
+    pub(super) intake: IntakeStatus,
+    pub(super) availability: Availability,
+    /// What is stored of when pings could last come in.
     pub(super) marked_at: Time,
     pub(super) checkpoint: Checkpoint,
     /// The number of the newest ping.
     pub(super) seq: u64,
-    pub(super) unheard: Unheard,
+    pub(super) unobserved: UnobservedPings,
     told: watch::Sender<Option<OwnDowntime>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
@@ -78,8 +72,8 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// Starts without heartbeats; `told` gets what the system incident `own_downtime` lists, and all
-    /// bodies that are kept take no more than `bodies_max` bytes.
+    /// Starts without heartbeats; `told` gets what the system incident `own_downtime` lists, and
+    /// all bodies that are kept take no more than `bodies_max` bytes.
     pub(crate) fn new(
         context: EngineContext,
         shared: &Heartbeats,
@@ -88,21 +82,17 @@ impl Owner {
     ) -> Self {
         let shown_at = context.clock.monotonic();
         Self {
-            readings: shared.readings.clone(),
+            in_flight: shared.in_flight.clone(),
             statuses: shared.statuses.clone(),
             kept: HashMap::new(),
             deadlines: Deadlines::new(),
             bodies: Bodies::at_most(bodies_max),
-            listening: Listening::new(None),
-            deaf_since: shared.hearing.deaf_since(),
-            is_deaf: false,
-            hearing: shared.hearing.clone(),
-            waits: None,
-            looked_at: Time::EPOCH,
+            intake: shared.intake.clone(),
+            availability: Availability::new(None),
             marked_at: Time::EPOCH,
             checkpoint: Checkpoint::new(shown_at),
             seq: 0,
-            unheard: Unheard::new(shown_at),
+            unobserved: UnobservedPings::new(shown_at),
             told,
             effects: Vec::new(),
             summaries: Vec::new(),
@@ -116,7 +106,7 @@ impl Owner {
     pub(crate) fn adopt(&mut self, heartbeat: &Heartbeat, durable: Durable, now: Time) {
         let id = heartbeat.id;
         if let Some(miss) = &durable.unobserved {
-            self.unheard.note(id, Some(miss), None);
+            self.unobserved.note(id, Some(miss), None);
         }
         let state = HeartbeatState::new(heartbeat, durable, self.context.epoch, now);
         let kept = Kept {
@@ -145,7 +135,6 @@ impl Owner {
                     return self.end().await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
-                Ok(()) = self.deaf_since.changed() => {}
                 () = wait(sleep) => {}
             }
             self.apply(&mut group).await?;
@@ -160,40 +149,34 @@ impl Owner {
         if self.kept.is_empty() {
             return None;
         }
-        if self.is_deaf {
-            return Some(SLEEP_MAX);
-        }
+        let due = self.deadlines.first();
+        // None fires while pings cannot come in.
+        let due = due.filter(|_| self.availability.intake() == Intake::Open);
         let now = self.context.clock.now();
         // A deadline fires later than it is.
-        let due = self.deadlines.first();
-        let due = due.map_or(SLEEP_MAX, |at| (at + Duration::from_millis(1)).since(now));
-        let mark = (self.marked_at + MARK_EVERY).since(now);
-        let sleep = due.min(mark).min(SLEEP_MAX);
-        // What waits to be heard is heard in a moment, or not for long.
-        Some(match self.waits {
-            Some(_) => sleep.max(AGAIN_AFTER),
-            None => sleep,
-        })
+        let due = due.map_or(LOOK_EVERY, |at| (at + Duration::from_millis(1)).since(now));
+        Some(due.min(LOOK_EVERY))
     }
 
     async fn apply(&mut self, group: &mut Vec<HeartbeatMessage>) -> anyhow::Result<()> {
         let watch = Stopwatch::start();
         let mut out = PendingCommit::default();
-        self.listen(&mut out).await?;
-        let mut arrived = Vec::new();
+        self.look(&mut out).await?;
+        let mut pings = Vec::new();
         let now = self.context.clock.now();
         for message in group.drain(..) {
             match message {
-                HeartbeatMessage::Ping(ping) => arrived.push(*ping),
+                HeartbeatMessage::Ping(ping) => pings.push(*ping),
                 other => self.take(other, now, &mut out),
             }
         }
-        let had_pings = !arrived.is_empty();
-        let waiting = self.pings(arrived, &mut out).await?;
+        let had_pings = !pings.is_empty();
+        let waiting = self.pings(pings, &mut out).await?;
         // Storing may have taken long.
-        self.listen(&mut out).await?;
+        self.look(&mut out).await?;
         let all_fired = self.fire(&mut out);
-        self.mark(&mut out);
+        let mark = self.mark_older_than(MARK_EVERY);
+        out.changes.extend(mark);
         self.commit(&mut out).await?;
         for done in waiting {
             // Whoever pinged may have gone.
@@ -203,10 +186,10 @@ impl Owner {
         if had_pings {
             self.context.metrics.committed(watch.elapsed());
         }
+        self.note_full();
         if all_fired {
             self.tell();
         }
-        self.note_full();
         self.show();
         self.check().await
     }
@@ -236,13 +219,13 @@ impl Owner {
         let id = heartbeat.id;
         if !self.kept.contains_key(&id) {
             if self.kept.is_empty() {
-                // Nobody looked while there was nothing to hear.
-                self.listening = Listening::new(None);
+                // Nobody has looked while there was none.
+                self.availability = Availability::new(None);
             }
             self.adopt(heartbeat, Durable::default(), now);
         }
         let _ = self.decide(id, Input::Saved(heartbeat), now, out);
-        self.unheard.renamed(id);
+        self.unobserved.renamed(id);
     }
 
     /// Closes what is open; the numbers of pings whose bodies are kept.
@@ -252,7 +235,7 @@ impl Owner {
         self.summaries.retain(|(of, _)| *of != id);
         self.statuses.remove(id);
         self.deadlines.set(id, None);
-        self.unheard.note(id, None, None);
+        self.unobserved.note(id, None, None);
         out.save.remove(&id);
         let Some(gone) = self.kept.remove(&id) else {
             return Vec::new();
@@ -308,7 +291,7 @@ impl Owner {
                 }
                 Effect::Status { .. } => out.seen = true,
                 Effect::Unobserved => {
-                    self.unheard.note(id, kept.state.unobserved(), Some(now));
+                    self.unobserved.note(id, kept.state.unobserved(), Some(now));
                 }
                 Effect::Save => {
                     out.save.insert(id);
@@ -329,22 +312,24 @@ impl Owner {
         answer
     }
 
-    /// Lets deadlines fire that no ping can meet any more; whether none is left that could.
+    /// Lets deadlines fire as [`Deadlines`] says; whether none is left that could.
     fn fire(&mut self, out: &mut PendingCommit) -> bool {
-        if self.is_deaf {
-            return false;
+        match self.availability.intake() {
+            Intake::Open => {}
+            Intake::Full => return true,
+            // After a start it is known only later whose ping is missing.
+            Intake::Closed => return false,
         }
-        let now = self.looked_at;
-        self.deadlines.look(now);
+        let now = self.availability.last_open();
         for _ in 0..FIRE_MAX {
-            let Some(due) = self.deadlines.due() else {
+            let Some(due) = self.deadlines.due(now) else {
                 return true;
             };
             let id = due.heartbeat;
-            if self.readings.holds(id, due.heard) {
-                self.deadlines.again(id, now + AGAIN_AFTER);
+            if self.in_flight.any_read_by(id, due.read_by) {
+                self.deadlines.look_again(id, now + AGAIN_AFTER);
             } else {
-                let _ = self.decide(id, Input::Tick, now, out);
+                let _ = self.decide(id, Input::Tick, due.found, out);
             }
         }
         false
@@ -363,20 +348,20 @@ impl Owner {
 
     /// What is on the disk may be told.
     pub(super) fn hand_over(&mut self, out: PendingCommit) {
-        self.statuses.put(self.summaries.drain(..));
-        out.hand_over(&self.context);
+        let summaries = self.summaries.drain(..);
+        out.hand_over(&self.context, || self.statuses.put(summaries));
     }
 
-    /// The fleet owner keeps the system incident of what we could not hear.
+    /// The fleet owner keeps the system incident of our own downtime.
     pub(super) fn tell(&mut self) {
         let kept = &self.kept;
         let name = |id| Some(kept.get(&id)?.state.heartbeat().spec.name.to_string());
-        if let Some(now) = self.unheard.take(name) {
+        if let Some(now) = self.unobserved.take(name) {
             self.told.send_replace(Some(now));
         }
     }
 
-    /// The statuses is told of pings that changed no status, seldom: readers must not wait for pings.
+    /// The cache is told of pings that changed no status, seldom: readers must not wait for pings.
     fn show(&mut self) {
         let now = self.context.clock.monotonic();
         if self.stale.is_empty() || now.saturating_sub(self.shown_at) < SHOW_EVERY {

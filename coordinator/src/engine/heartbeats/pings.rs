@@ -7,9 +7,9 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::fault;
 
-use super::message::{Arrived, PingRefusal, Said};
+use super::in_flight::InFlightPing;
+use super::message::{PingMessage, PingRefusal, PingRequest};
 use super::owner::Owner;
-use super::readings::Reading;
 use crate::engine::pending_commit::PendingCommit;
 use crate::store::StoredPing;
 
@@ -21,27 +21,27 @@ type Waiting = oneshot::Sender<Result<(), PingRefusal>>;
 struct Entered {
     group: PingGroup<Option<Bytes>>,
     waiting: Vec<Waiting>,
-    readings: Vec<Reading>,
+    in_flight: Vec<InFlightPing>,
 }
 
 impl Owner {
     /// Stores pings and puts them to the core; who waits for them is returned.
     pub(super) async fn pings(
         &mut self,
-        arrived: Vec<Arrived>,
+        messages: Vec<PingMessage>,
         out: &mut PendingCommit,
     ) -> anyhow::Result<Vec<Waiting>> {
-        if arrived.is_empty() {
+        if messages.is_empty() {
             return Ok(Vec::new());
         }
         let mut entered = Entered::default();
-        for ping in arrived {
-            self.enter(ping, &mut entered);
+        for message in messages {
+            self.enter(message, &mut entered);
         }
         let Entered {
             group,
             waiting,
-            readings,
+            in_flight,
         } = entered;
         let thinned = group.sharing();
         let mut stored = Vec::new();
@@ -60,29 +60,29 @@ impl Owner {
         let counters = &self.context.metrics.heartbeats.pings;
         counters.accepted.inc_by(answered.saturating_sub(thinned));
         counters.thinned.inc_by(thinned);
-        self.hear(&pings, out);
+        self.apply_pings(&pings, out);
         // They are applied: deadlines need not wait for them any more.
-        drop(readings);
+        drop(in_flight);
         Ok(waiting)
     }
 
     /// Puts a ping into the group.
-    fn enter(&mut self, arrived: Arrived, entered: &mut Entered) {
-        let Arrived {
-            reading,
-            said,
+    fn enter(&mut self, message: PingMessage, entered: &mut Entered) {
+        let PingMessage {
+            ping: in_flight,
+            request,
             done,
-        } = arrived;
-        let id = reading.heartbeat();
+        } = message;
+        let id = in_flight.heartbeat();
         let Some(kept) = self.kept.get_mut(&id) else {
             let _ = done.send(Err(PingRefusal::Gone));
             return;
         };
         // The clock may have been set back since it was read, and all that is known with it.
-        let at = reading.at().min(self.context.clock.now());
-        let (ping, body) = ping((id, at), said);
+        let at = in_flight.at().min(self.context.clock.now());
+        let (ping, body) = ping((id, at), request);
         entered.waiting.push(done);
-        entered.readings.push(reading);
+        entered.in_flight.push(in_flight);
         entered.group.enter(&mut kept.state, ping, body);
     }
 
@@ -112,7 +112,7 @@ impl Owner {
     }
 
     /// Pings that are stored go through the core.
-    pub(super) fn hear(&mut self, pings: &[Ping], out: &mut PendingCommit) {
+    pub(super) fn apply_pings(&mut self, pings: &[Ping], out: &mut PendingCommit) {
         let now = self.context.clock.now();
         for ping in pings {
             self.seq = self.seq.max(ping.seq);
@@ -129,8 +129,8 @@ impl Owner {
 }
 
 /// A ping as its request says it, without numbers, and what is kept of its body.
-fn ping((heartbeat, at): (MonitorId, Time), said: Said) -> (Ping, Option<Bytes>) {
-    let body = said.body.filter(|body| !body.is_empty());
+fn ping((heartbeat, at): (MonitorId, Time), request: PingRequest) -> (Ping, Option<Bytes>) {
+    let body = request.body.filter(|body| !body.is_empty());
     let kept = body.as_ref().map_or(0, Bytes::len);
     let ping = Ping {
         heartbeat,
@@ -138,16 +138,16 @@ fn ping((heartbeat, at): (MonitorId, Time), said: Said) -> (Ping, Option<Bytes>)
         n: 0,
         total: 0,
         at,
-        signal: said.signal,
-        rid: said.rid,
-        method: said.method,
-        from: said.from,
-        agent: said.agent,
+        signal: request.signal,
+        rid: request.rid,
+        method: request.method,
+        from: request.from,
+        agent: request.agent,
         count: 1,
         shared: false,
         body_kept: u32::try_from(kept).unwrap_or(u32::MAX),
-        body_size: said.body_size,
-        message: said.message,
+        body_size: request.body_size,
+        message: request.message,
     };
     (ping, body)
 }

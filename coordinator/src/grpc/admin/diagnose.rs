@@ -37,6 +37,7 @@ impl Api {
             found.extend(regions(&directory));
             found.extend(agents(&directory, now));
             found.extend(channels(&directory));
+            found.extend(status_pages(&directory));
         }
         found.extend(alarms(&self.engine.configuration()));
         found.extend(mail(self.surroundings.mail().await));
@@ -193,6 +194,25 @@ fn channels(directory: &Directory) -> Vec<Finding> {
     )
 }
 
+/// Pages whose monitors and heartbeats were all removed.
+fn status_pages(directory: &Directory) -> Vec<Finding> {
+    let all = directory.status_pages();
+    if all.is_empty() {
+        return Vec::new();
+    }
+    let pages = all.values().map(|one| &one.page);
+    let empty = pages.filter(|page| page.entries.is_empty()).map(|page| {
+        let text = format!("status page {} shows nothing any more", page.slug);
+        let remedy = format!(
+            "`vigilmon status-page edit {} --monitors NAME`, or remove it",
+            page.slug
+        );
+        finding("pages", FindingLevel::Warn, text, &remedy)
+    });
+    let well = format!("{} status pages, none is empty", all.len());
+    or_well("pages", empty.collect(), well)
+}
+
 /// Monitors and heartbeats that no channel hears of. Without any channel that is one finding
 /// already.
 fn alarms(configuration: &Configuration) -> Vec<Finding> {
@@ -265,7 +285,7 @@ fn megabytes(bytes: u64) -> String {
 fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
     let found = open.iter().filter_map(|incident| match &incident.subject {
         Subject::System(facts) if incident.reason.code == ReasonCode::MonitorsUnjudged => {
-            let remedy = "`vigilmon monitor show` says what each region lacks";
+            let remedy = "`vigilmon monitor show NAME` says what each region lacks";
             let text = facts.summary.clone();
             Some(finding("monitors", FindingLevel::Fail, text, remedy))
         }

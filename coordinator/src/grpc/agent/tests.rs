@@ -77,7 +77,7 @@ impl House {
             public_url: "http://127.0.0.1:8440".to_owned(),
             probe_addresses: None,
             bodies_max: vigilmon_common::heartbeat::BODIES_TOTAL_MAX,
-            hearing: engine::Hearing::default(),
+            intake: engine::IntakeStatus::default(),
         };
         let engine = engine::start(options, &tasks).await.unwrap();
         let servers = Supervisor::new(CancellationToken::new());
@@ -216,6 +216,7 @@ impl Agent {
             outcome,
             phases: Phases::default(),
             observation: None,
+            certificate: None,
         }
     }
 

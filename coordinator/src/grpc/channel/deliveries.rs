@@ -227,7 +227,7 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
         subject: waiting.subject.clone(),
         incident: match &row.subject {
             RowSubject::Incident(id) => id.to_string(),
-            RowSubject::Test(_) => String::new(),
+            RowSubject::Warning(_) | RowSubject::Test(_) => String::new(),
         },
         attempt: row.attempts,
         result: result.into(),
@@ -243,8 +243,8 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
 }
 
 fn refusals_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
-    // What is about no incident is a test, and tried once; what was given up is not tried again.
-    let is_last = record.incident.is_none() || record.result == DeliveryResult::Dead;
+    // A test is tried once; what was given up is not tried again.
+    let is_last = record.is_test() || record.result == DeliveryResult::Dead;
     let to_wire = |refusal: &RefusalRecord| v1::DeliveryRefusal {
         receiver: refusal.receiver.clone(),
         detail: refusal.detail.clone(),
@@ -270,13 +270,11 @@ fn read_place(token: &str) -> Option<DeliveryPlace> {
 
 #[cfg(test)]
 mod tests {
-    use vigilmon_common::id::IncidentId;
-
     use super::*;
 
     #[test]
     fn a_refusal_is_put_off_only_where_another_attempt_follows() {
-        let is_final = |incident, result| {
+        let is_final = |event: &str, result| {
             let refusal = RefusalRecord {
                 receiver: "full@example.com".to_owned(),
                 detail: "452 4.2.2 Mailbox full".to_owned(),
@@ -286,8 +284,8 @@ mod tests {
                 row: 1,
                 key: "msg_1".to_owned(),
                 channel: ChannelId::from_bytes([1; 16]),
-                incident,
-                event: "incident.opened".to_owned(),
+                incident: None,
+                event: event.to_owned(),
                 attempt: 1,
                 at: Time::EPOCH,
                 took: Duration::ZERO,
@@ -300,10 +298,14 @@ mod tests {
             };
             tried_to_wire(&record).refusals[0].r#final
         };
-        let incident = Some(IncidentId::from_bytes([1; 16]));
-        assert!(!is_final(incident, DeliveryResult::Sent));
-        assert!(!is_final(incident, DeliveryResult::Failed));
-        assert!(is_final(incident, DeliveryResult::Dead));
-        assert!(is_final(None, DeliveryResult::Sent), "a test is tried once");
+        for event in ["incident.opened", "monitor.degraded"] {
+            assert!(!is_final(event, DeliveryResult::Sent));
+            assert!(!is_final(event, DeliveryResult::Failed));
+            assert!(is_final(event, DeliveryResult::Dead));
+        }
+        assert!(
+            is_final("test", DeliveryResult::Sent),
+            "a test is tried once"
+        );
     }
 }

@@ -1,17 +1,20 @@
 //! A plan in words: what is done to which object, and which fields an update changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use vigilmon_common::difference::{Field, difference};
-use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{duration, heartbeat, monitor};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
+use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
 
 use crate::engine::{Configuration, Object, Plan, Save};
 use crate::store::RegionRecord;
+use crate::token;
 
 /// Longest text of one side of a change, in characters.
 const TEXT_MAX: usize = 200;
@@ -23,6 +26,7 @@ const HIDDEN: &str = "…";
 /// Finds words.
 pub(super) struct ChangeList {
     channels: BTreeMap<ChannelId, Name>,
+    watched: HashMap<MonitorId, Name>,
     room: usize,
 }
 
@@ -33,6 +37,14 @@ impl ChangeList {
         let all = on.channels.values().chain(saved);
         Self {
             channels: all.map(|c| (c.id, c.name.clone())).collect(),
+            watched: match plan.status_pages.is_empty() {
+                true => HashMap::new(),
+                false => on
+                    .watched_names()
+                    .into_iter()
+                    .chain(plan.saved_names())
+                    .collect(),
+            },
             room: CHANGES_MAX,
         }
     }
@@ -78,6 +90,10 @@ impl ChangeList {
         }
         let gone = plan.gone_heartbeats.iter().map(|gone| &gone.spec.name);
         steps.extend(gone.map(|name| removal(Object::Heartbeat, name)));
+        for save in &plan.status_pages {
+            let changes = self.changes(save, Self::status_page);
+            steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
+        }
         steps
     }
 
@@ -121,6 +137,24 @@ impl ChangeList {
             Field::new("kind", channel.kind.as_str()),
             Field::new("target", wire.target),
             Field::new("fallback", wire.fallback),
+        ]
+    }
+
+    fn status_page(&self, page: &StatusPage) -> Vec<Field> {
+        let wire = status_page_to_wire(page, "", &|id| self.watched.get(&id).cloned());
+        // Two pictures are told apart by their digests.
+        let picture = |logo: &Logo| {
+            let digest = token::digest(&wire.logo);
+            let digest: String = digest[..4].iter().map(|b| format!("{b:02x}")).collect();
+            format!("{} {digest}", logo.kind.media_type())
+        };
+        vec![
+            Field::new("title", wire.title.clone()),
+            Field::new("monitors", wire.monitors.join(", ")),
+            Field::new("logo", page.logo.as_ref().map(picture).unwrap_or_default()),
+            Field::new("accent", wire.accent.clone()),
+            Field::new("language", page.language.as_str()),
+            Field::new("host", wire.host.clone()),
         ]
     }
 

@@ -56,6 +56,7 @@ fn whole() -> v1::Configuration {
         }],
         monitors: vec![monitor("api"), monitor("web")],
         heartbeats: Vec::new(),
+        status_pages: Vec::new(),
     }
 }
 
@@ -84,6 +85,7 @@ async fn exported(client: &mut Client) -> v1::Configuration {
         whole.routes.extend(part.routes);
         whole.monitors.extend(part.monitors);
         whole.heartbeats.extend(part.heartbeats);
+        whole.status_pages.extend(part.status_pages);
     }
     whole
 }
@@ -157,6 +159,31 @@ async fn what_was_exported_is_what_there_is() {
     let planned = client.plan(plan(exported)).await.unwrap().into_inner();
     assert_eq!((planned.steps, planned.problems), (vec![], vec![]));
     assert_eq!(planned.unchanged, 5);
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
+    let scene = Scene::start().await;
+    let mut client = client(&scene);
+    let page = |name: &str, shows: &str| v1::StatusPage {
+        name: name.to_owned(),
+        title: "Acme".to_owned(),
+        monitors: vec![shows.to_owned()],
+        ..v1::StatusPage::default()
+    };
+    let mut configuration = whole();
+    configuration.status_pages = vec![page("first", "api"), page("second", "web")];
+    client.apply(apply(configuration)).await.unwrap();
+    let by = Actor::coordinator();
+    let removed = scene.engine.remove_monitor(by, "web", None).await;
+    removed.unwrap();
+
+    let exported = exported(&mut client).await;
+    let pages = exported.status_pages.iter().map(|page| page.name.as_str());
+    assert_eq!(pages.collect::<Vec<_>>(), ["first"]);
+    let planned = client.plan(plan(exported)).await.unwrap().into_inner();
+    assert_eq!((planned.steps, planned.problems), (vec![], vec![]));
     scene.stop().await;
 }
 

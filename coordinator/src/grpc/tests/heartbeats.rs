@@ -13,7 +13,7 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
 use super::get as get_monitor;
 use super::scene::Scene;
-use crate::engine::{Actor, NewApiToken, Said};
+use crate::engine::{Actor, NewApiToken, PingRequest};
 use crate::store::Role;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -62,7 +62,7 @@ fn fields(status: &Status) -> Vec<String> {
 async fn ping(scene: &Scene, url: &str, signal: Signal, body: Option<&'static [u8]>) {
     let token = url.rsplit_once('/').expect("a ping URL").1;
     let target = scene.engine.find_ping(token).expect("a good token");
-    let said = Said {
+    let request = PingRequest {
         signal,
         rid: None,
         method: Method::Post,
@@ -72,10 +72,10 @@ async fn ping(scene: &Scene, url: &str, signal: Signal, body: Option<&'static [u
         body_size: body.map_or(0, |body| body.len() as u64),
         message: None,
     };
-    let reading = scene.engine.begin_ping(target.id);
+    let ping = scene.engine.begin_ping(target.id);
     scene
         .engine
-        .ping(reading, said)
+        .ping(ping, request)
         .await
         .expect("memory stores never fail");
 }

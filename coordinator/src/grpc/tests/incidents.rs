@@ -224,3 +224,49 @@ async fn results_are_listed_newest_first_each_once() {
     );
     scene.stop().await;
 }
+
+#[tokio::test]
+async fn response_times_are_those_of_successful_checks() {
+    let scene = Scene::start().await;
+    let (_agent, _, _) = an_outage(&scene).await;
+    let mut results = ResultServiceClient::new(scene.authorized());
+    let ask = v1::GetResponseTimesRequest {
+        monitor: "api".to_owned(),
+        ..Default::default()
+    };
+    let answer = results.get_response_times(ask.clone()).await;
+    let answer = answer.unwrap().into_inner();
+    let [region] = &answer.regions[..] else {
+        panic!("{answer:?}");
+    };
+    assert_eq!(region.region, "us-east");
+    let whole = region.whole.as_ref().unwrap();
+    assert_eq!((whole.count, region.points.len()), (1, 1));
+    assert_eq!(whole.median, region.points[0].median);
+
+    // Nothing is looked for in a time that is still to come.
+    let endless = v1::GetResponseTimesRequest {
+        until: Some(prost_types::Timestamp {
+            seconds: i64::MAX,
+            nanos: 0,
+        }),
+        ..ask.clone()
+    };
+    let endless = results.get_response_times(endless).await.unwrap();
+    assert_eq!(endless.into_inner().regions.len(), 1);
+
+    let elsewhere = v1::GetResponseTimesRequest {
+        region: "eu-west".to_owned(),
+        ..ask.clone()
+    };
+    let answer = results.get_response_times(elsewhere).await.unwrap();
+    assert!(answer.into_inner().regions.is_empty());
+    let backwards = v1::GetResponseTimesRequest {
+        until: Some(prost_types::Timestamp::default()),
+        since: Some(prost_types::Timestamp::default()),
+        ..ask
+    };
+    let refused = results.get_response_times(backwards).await.unwrap_err();
+    assert_eq!(refused.code(), Code::InvalidArgument);
+    scene.stop().await;
+}

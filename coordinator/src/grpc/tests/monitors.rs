@@ -285,13 +285,34 @@ async fn a_check_answers_a_row_for_each_region() {
 
 #[tokio::test]
 async fn a_backend_by_its_address_is_asked_by_agents_that_know_how() {
-    let scene = Scene::start().await;
-    let old = scene.agent_that_can("eu-west", &["http"]).await;
-    let new = scene.agent("us-east").await;
     let mut spec = api("https://example.com");
     if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
         http.connect_to = "1.1.1.1:8443".to_owned();
     }
+    only_newer_agents_are_asked(spec).await;
+}
+
+#[tokio::test]
+async fn a_younger_kind_is_checked_by_agents_that_name_it() {
+    let tcp = v1::TcpCheck {
+        address: "example.com:22".to_owned(),
+        ..Default::default()
+    };
+    let check = v1::CheckKind {
+        kind: Some(v1::check_kind::Kind::Tcp(tcp)),
+        ..Default::default()
+    };
+    only_newer_agents_are_asked(v1::MonitorSpec {
+        kind: Some(v1::monitor_spec::Kind::Check(check)),
+        ..Default::default()
+    })
+    .await;
+}
+
+async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
+    let scene = Scene::start().await;
+    let old = scene.agent_that_can("eu-west", &["http"]).await;
+    let new = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let request = v1::CreateMonitorRequest {
         project: String::new(),

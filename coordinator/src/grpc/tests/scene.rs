@@ -26,10 +26,11 @@ use vigilmon_proto::v1::agent_service_server::AgentService;
 use vigilmon_runtime::clock::{Clock, SharedClock, SystemClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
+use crate::channels::Checker;
 use crate::engine::{
     self, Actor, Arrival, Handle, NewApiToken, NoopNotifier, SESSION_QUEUE, ToAgent,
 };
-use crate::grpc::{Api, Checker, Surroundings, serve};
+use crate::grpc::{Api, Surroundings, serve};
 use crate::metrics::Metrics;
 use crate::secret::SecretKey;
 use crate::smtp::Smtp;
@@ -66,7 +67,7 @@ impl Scene {
             public_url: "http://127.0.0.1:8440".to_owned(),
             probe_addresses: None,
             bodies_max: vigilmon_common::heartbeat::BODIES_TOTAL_MAX,
-            hearing: engine::Hearing::default(),
+            intake: engine::IntakeStatus::default(),
         };
         let engine = engine::start(options, &tasks)
             .await
@@ -226,6 +227,7 @@ impl FakeAgent {
             outcome,
             phases: Phases::default(),
             observation: None,
+            certificate: None,
         }
     }
 

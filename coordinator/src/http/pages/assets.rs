@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 
 use super::failed;
-use crate::token;
+use crate::http::entity_tag;
 
 struct Asset {
     name: &'static str,
@@ -23,6 +23,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
     let all = [
         ("pages.css", CSS, include_str!("../../../assets/pages.css")),
         ("pages.js", JS, include_str!("../../../assets/pages.js")),
+        ("forms.js", JS, include_str!("../../../assets/forms.js")),
         ("morph.js", JS, include_str!("../../../assets/morph.js")),
         ("times.js", JS, include_str!("../../../assets/times.js")),
         ("enter.js", JS, include_str!("../../../assets/enter.js")),
@@ -32,16 +33,11 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
             include_str!("../../../assets/icon.svg"),
         ),
     ];
-    let asset = |(name, kind, text)| {
-        let digest = token::digest(text);
-        let tag: String = digest[..8].iter().map(|b| format!("{b:02x}")).collect();
-        let tag = format!("\"{tag}\"");
-        Asset {
-            name,
-            kind,
-            text,
-            tag,
-        }
+    let asset = |(name, kind, text)| Asset {
+        name,
+        kind,
+        text,
+        tag: entity_tag(text),
     };
     all.into_iter().map(asset).collect()
 });

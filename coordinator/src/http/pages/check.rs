@@ -10,17 +10,19 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use tokio::sync::mpsc::Receiver;
 use tokio_stream::wrappers::ReceiverStream;
+use vigilmon_common::assertion::white_space;
 
 use super::guard::Editor;
-use super::monitor::{facts, path};
+use super::monitor::{HINT, facts, path};
 use super::phases::Timing;
 use super::{Frame, Pages, Wanted, failed, no};
 use crate::engine::{CheckRow, CheckTarget, Handle};
 use crate::http::UNBUFFERED;
 
 /// Stands in the page where the rows come.
-const ROWS: &str = "<!-- rows -->";
+pub(super) const ROWS: &str = "<!-- rows -->";
 
 #[derive(Template)]
 #[template(path = "pages/run.html")]
@@ -38,6 +40,14 @@ struct RunRow {
     agent: String,
     outcome: &'static str,
     reason: String,
+    /// The JSON assertion that would not mind the white space that a keyword failed by.
+    suggested: Option<String>,
+    /// The same as a button of the form that is tried.
+    instead: Option<String>,
+    /// What would help, where it is no button.
+    hint: Option<String>,
+    /// Whether it stands beside a form.
+    is_form: bool,
     timing: Option<Timing>,
     facts: Vec<(&'static str, String)>,
 }
@@ -66,43 +76,78 @@ pub(super) async fn run(
             "this page cannot be shown",
         );
     };
-    let (count, rows) = match engine.check(CheckTarget::Monitor(monitor.id.to_string())) {
-        Ok(asked) => asked,
-        Err(error) => return no(&error),
-    };
-    let (head, tail) = match page.split_once(ROWS) {
-        Some((head, tail)) if !wanted.part => (head.to_owned(), tail.to_owned()),
-        _ => (String::new(), String::new()),
-    };
-    let rows = ReceiverStream::new(rows).take(count);
-    let rows = rows.map(move |row| shown(&row, &engine));
-    let texts = stream::iter([head]).chain(rows).chain(stream::iter([tail]));
+    match engine.check(CheckTarget::Monitor(monitor.id.to_string())) {
+        Ok(asked) => {
+            let page = if wanted.part { ROWS } else { &page };
+            streamed(page, asked, engine, false)
+        }
+        Err(error) => no(&error),
+    }
+}
+
+/// Answers with a page in which each region's answer comes where [`ROWS`] stands. A form that is tried takes what
+/// they suggest.
+pub(super) fn streamed(
+    page: &str,
+    (count, rows): (usize, Receiver<CheckRow>),
+    engine: Handle,
+    is_form: bool,
+) -> Response {
+    let (head, tail) = page.split_once(ROWS).unwrap_or((page, ""));
+    let mut suggests = is_form;
+    let rows = ReceiverStream::new(rows).take(count).map(move |row| {
+        let mut shown = RunRow::of(&row, &engine);
+        if is_form {
+            shown.suggest(suggests);
+            // All regions see the same: one button is enough.
+            suggests &= shown.instead.is_none();
+        }
+        // A row that cannot be written is a row less.
+        shown.render().unwrap_or_default()
+    });
+    let texts = stream::iter([head.to_owned()])
+        .chain(rows)
+        .chain(stream::iter([tail.to_owned()]));
     let body = Body::from_stream(texts.map(Ok::<_, Infallible>));
     let kind = [(CONTENT_TYPE, "text/html; charset=utf-8")];
     (UNBUFFERED, kind, body).into_response()
 }
 
-fn shown(row: &CheckRow, engine: &Handle) -> String {
-    let region = engine.directory().read().display_name(&row.region);
-    let agent = row.agent.as_ref().map(|(_, name)| name.to_string());
-    let (outcome, reason) = match &row.result {
-        Ok(result) => {
-            let reason = result.outcome.reason().map(ToString::to_string);
-            (result.outcome.kind().as_str(), reason.unwrap_or_default())
+impl RunRow {
+    fn of(row: &CheckRow, engine: &Handle) -> Self {
+        let region = engine.directory().read().display_name(&row.region);
+        let agent = row.agent.as_ref().map(|(_, name)| name.to_string());
+        let (outcome, reason) = match &row.result {
+            Ok(result) => {
+                let reason = result.outcome.reason().map(ToString::to_string);
+                (result.outcome.kind().as_str(), reason.unwrap_or_default())
+            }
+            Err(why) => ("inconclusive", why.to_string()),
+        };
+        let result = row.result.as_ref().ok();
+        let seen = result.and_then(|result| result.observation.as_deref());
+        Self {
+            region,
+            agent: agent.unwrap_or_default(),
+            outcome,
+            reason,
+            suggested: seen.and_then(|seen| white_space::suggested(&seen.hint)),
+            instead: None,
+            hint: None,
+            is_form: false,
+            timing: result.map(|result| Timing::of(result, result.took)),
+            facts: seen.map(facts).unwrap_or_default(),
         }
-        Err(why) => ("inconclusive", why.to_string()),
-    };
-    let result = row.result.as_ref().ok();
-    let row = RunRow {
-        region,
-        agent: agent.unwrap_or_default(),
-        outcome,
-        reason,
-        timing: result.map(|result| Timing::of(result, result.took)),
-        facts: result
-            .and_then(|result| result.observation.as_deref().map(facts))
-            .unwrap_or_default(),
-    };
-    // A row that cannot be written is a row less.
-    row.render().unwrap_or_default()
+    }
+
+    /// Beside a form the hint comes first: as a button, where it is one that the form can take.
+    fn suggest(&mut self, as_button: bool) {
+        self.is_form = true;
+        let at = self.facts.iter().position(|(name, _)| *name == HINT);
+        let hint = at.map(|at| self.facts.remove(at).1);
+        match self.suggested.take() {
+            Some(assertion) => self.instead = Some(assertion).filter(|_| as_button),
+            None => self.hint = hint,
+        }
+    }
 }

@@ -28,6 +28,11 @@ impl When {
         Self { at, class: "ago" }
     }
 
+    /// Shown as hour and minute.
+    pub(super) const fn clock(at: Time) -> Self {
+        Self { at, class: "clock" }
+    }
+
     /// Shown as how far ahead it lies, or how long ago it was.
     pub(super) const fn until(at: Time) -> Self {
         Self {
@@ -45,6 +50,10 @@ impl fmt::Display for When {
         let iso = self.at.to_rfc3339();
         let text = iso.get(..19).unwrap_or(&iso).replace('T', " ");
         match self.class {
+            "clock" => {
+                let clock = iso.get(11..16).unwrap_or_default();
+                write!(f, "<time datetime=\"{iso}\" class=\"clock\">{clock}</time>")
+            }
             "" => write!(f, "<time datetime=\"{iso}\">{text} UTC</time>"),
             class => {
                 let head = format_args!("<time datetime=\"{iso}\" class=\"{class}\">");

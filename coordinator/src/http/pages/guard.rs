@@ -54,8 +54,13 @@ impl FromRequestParts<Pages> for SignedIn {
     async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
         user(pages, &parts.headers).ok_or_else(|| {
             let by_script = parts.headers.contains_key(PART_HEADER) || parts.uri.path() == "/live";
-            if by_script || parts.method != Method::GET {
+            if by_script {
                 return failed(StatusCode::UNAUTHORIZED, "sign in first: reload the page");
+            }
+            if parts.method != Method::GET {
+                let text = "Your session has ended. Nothing is lost: sign in in another tab, then reload \
+                            this page and let the browser send the form again.";
+                return refused(StatusCode::UNAUTHORIZED, "Sign in first", text, "");
             }
             let to = parts.uri.path_and_query().map_or("/", |path| path.as_str());
             see_other(&sign_in_path(to))

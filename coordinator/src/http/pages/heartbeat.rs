@@ -18,6 +18,7 @@ use super::format::{When, ran};
 use super::heartbeats::Why;
 use super::incidents::IncidentRow;
 use super::phases::Bars;
+use super::uptime::{self, Figure};
 use super::{Frame, Pages, Wanted, no, schedule};
 use crate::engine::{CommandError, Handle};
 use crate::http::ping_url;
@@ -85,6 +86,7 @@ struct HeartbeatPage {
     post_only: bool,
     severity: &'static str,
     labels: Vec<String>,
+    uptime: Vec<Figure>,
     runs: Vec<Run>,
     never_finished: u64,
     /// For editors; or why it cannot be shown to them.
@@ -145,6 +147,7 @@ struct Read {
     /// Of the pings that are listed, in their order.
     bodies: Vec<Option<Bytes>>,
     incidents: Vec<IncidentRow>,
+    uptime: Vec<Figure>,
 }
 
 impl Read {
@@ -180,6 +183,7 @@ impl Read {
             pings,
             bodies,
             incidents,
+            uptime: uptime::figures(engine.uptime_lately(&[id]).get(&id)),
         })
     }
 }
@@ -228,6 +232,7 @@ fn shown(
         post_only: spec.post_only,
         severity: spec.severity.as_str(),
         labels: labels.collect(),
+        uptime: read.uptime,
         runs: view.runs.iter().map(Run::of).collect(),
         never_finished: view.never_finished,
         secret,

@@ -11,8 +11,8 @@ use vigilmon_common::id::MonitorId;
 
 use super::format::{When, counted};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
-use super::{Frame, Pages, Wanted, no, schedule};
-use crate::engine::Directory;
+use super::{Frame, Pages, Wanted, no, schedule, uptime};
+use crate::engine::{Directory, UptimeLately};
 use crate::web_sessions::SignedIn;
 
 const WORDS: [&str; HeartbeatStatus::ALL.len()] = ["down", "late", "new", "up", "paused"];
@@ -108,6 +108,7 @@ struct Row {
     why: Option<Why>,
     last_ping: Option<When>,
     due: Option<When>,
+    uptime: uptime::Listed,
 }
 
 #[derive(Template)]
@@ -139,6 +140,7 @@ pub(super) async fn page(
         Ok(views) => views,
         Err(error) => return no(&error),
     };
+    let uptimes = engine.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = HeartbeatsPage {
         verdict: verdict(
@@ -147,7 +149,7 @@ pub(super) async fn page(
             &listed("heartbeat", &around),
         ),
         around,
-        rows: rows(&engine.directory().read(), &views, &selected.ids),
+        rows: rows(&engine.directory().read(), &views, &uptimes, &selected.ids),
         frame,
     };
     wanted.answer(&page.frame, &page, &page.as_main())
@@ -200,15 +202,20 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
     }
 }
 
-fn rows(directory: &Directory, views: &HashMap<MonitorId, View>, ids: &[MonitorId]) -> Vec<Row> {
+fn rows(
+    directory: &Directory,
+    views: &HashMap<MonitorId, View>,
+    uptimes: &HashMap<MonitorId, UptimeLately>,
+    ids: &[MonitorId],
+) -> Vec<Row> {
     let row = |id: &MonitorId| {
         let (heartbeat, view) = (directory.heartbeat_by_id(*id)?, views.get(id)?);
-        Some(row(heartbeat, view))
+        Some(row(heartbeat, view, uptimes.get(id)))
     };
     ids.iter().filter_map(row).collect()
 }
 
-fn row(heartbeat: &Heartbeat, view: &View) -> Row {
+fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Row {
     Row {
         id: heartbeat.id.to_string(),
         name: heartbeat.spec.name.to_string(),
@@ -218,6 +225,7 @@ fn row(heartbeat: &Heartbeat, view: &View) -> Row {
         why: Why::of(view),
         last_ping: view.last_ping.map(|ping| When::ago(ping.at)),
         due: view.due.map(When::until),
+        uptime: uptime::Listed::of(uptimes),
     }
 }
 

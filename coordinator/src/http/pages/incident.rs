@@ -171,7 +171,7 @@ fn shown(
 }
 
 /// Where a monitor or heartbeat is shown, while it exists.
-fn subject_path(id: MonitorId, directory: &Directory) -> Option<String> {
+pub(super) fn subject_path(id: MonitorId, directory: &Directory) -> Option<String> {
     let monitor = directory.monitor_by_id(id);
     let monitor = monitor.map(|monitor| monitor::path(monitor.id));
     let heartbeat = || directory.heartbeat_by_id(id);
@@ -360,6 +360,12 @@ pub(super) async fn act(
     };
     match done {
         Ok(_) => see_other(&format!("/incidents/{id}")),
+        // The remedy of the command line is a flag.
+        Err(CommandError::Refused { message, hint }) if !hint.is_empty() => {
+            let hint =
+                "Acknowledge it, or go back and say that it is to end although it is still down.";
+            refused(StatusCode::CONFLICT, "Not done", &message, hint)
+        }
         Err(error) => no(&error),
     }
 }

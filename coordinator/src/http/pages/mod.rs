@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderName,
@@ -27,14 +27,16 @@ use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
 
 use self::heartbeat::{actions, form, pings};
-use super::Site;
+use super::{Site, entity_tag};
 use crate::engine::CommandError;
-use crate::token;
 use crate::web_sessions::SignedIn;
 
 mod agents;
 mod assets;
+mod channels;
 mod check;
+mod fields;
+mod form_page;
 mod format;
 mod guard;
 mod heartbeat;
@@ -46,8 +48,12 @@ mod live;
 mod monitor;
 mod overview;
 mod phases;
+mod response_times;
+mod routing;
 mod schedule;
 mod sign_in;
+mod status_pages;
+mod uptime;
 
 /// A page asks for its main part alone by this header.
 const PART_HEADER: &str = "x-vigilmon-part";
@@ -65,6 +71,8 @@ pub(super) struct Pages {
     /// What browsers have before the paths of the routes.
     base: BasePath,
     streams: Arc<Semaphore>,
+    /// Response times as they were drawn lately.
+    charts: response_times::Charts,
     /// Tells this run of the process from others.
     boot: Arc<str>,
 }
@@ -75,12 +83,18 @@ pub(super) fn router(site: Site) -> Router {
         base: BasePath::of(&site.public_url),
         site,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
+        charts: response_times::Charts::default(),
         boot: format!("{:x}", random::number()).into(),
     };
     Router::new()
         .route("/", get(overview::page))
+        .route("/monitors", get(async || see_other("/")))
         .route("/monitors/{reference}", get(monitor::page))
         .route("/monitors/{reference}/check", post(check::run))
+        .route(
+            "/monitors/{reference}/{action}",
+            post(monitor::actions::act),
+        )
         .route("/heartbeats", get(heartbeats::page))
         .route("/heartbeats/new", get(form::page).post(form::add))
         .route("/heartbeats/{reference}", get(heartbeat::page))
@@ -94,6 +108,7 @@ pub(super) fn router(site: Site) -> Router {
         .route("/incidents/{id}", get(incident::page))
         .route("/incidents/{id}/{action}", post(incident::act))
         .route("/agents", get(agents::page))
+        .merge(forms())
         .route("/live", get(live::stream))
         .route("/sign-in", get(sign_in::page).post(sign_in::by_token))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
@@ -105,6 +120,54 @@ pub(super) fn router(site: Site) -> Router {
         ))
         .layer(middleware::from_fn_with_state(pages.clone(), finish))
         .with_state(pages)
+}
+
+/// Monitors, channels, routes and status pages as forms, which may be longer than others. None of the paths is that
+/// of something with a name.
+fn forms() -> Router<Pages> {
+    use {channels::form as channel, monitor::form as monitor, routing::form as route};
+    use {status_pages::form as status_page, status_pages::one};
+    Router::new()
+        .route("/new/monitor/{sort}", get(monitor::new).post(monitor::add))
+        .route(
+            "/monitors/{reference}/edit",
+            get(monitor::edit).post(monitor::save),
+        )
+        .route("/monitors/{reference}/duplicate", get(monitor::duplicate))
+        .route("/alerts/channels", get(channels::page))
+        .route("/alerts/channels/{reference}", get(channels::one::page))
+        .route(
+            "/alerts/channels/{reference}/edit",
+            get(channel::edit).post(channel::save),
+        )
+        .route(
+            "/alerts/channels/{reference}/{action}",
+            post(channels::one::act),
+        )
+        .route("/new/channel/{kind}", get(channel::new).post(channel::add))
+        .route("/alerts/routing", get(routing::page))
+        .route(
+            "/alerts/routing/{reference}/edit",
+            get(route::edit).post(route::save),
+        )
+        .route("/alerts/routing/{reference}/remove", post(routing::remove))
+        .route("/new/route", get(route::new).post(route::add))
+        .route("/publish/pages", get(status_pages::page))
+        .route("/publish/pages/{reference}", get(one::page).post(one::post))
+        .route(
+            "/publish/pages/{reference}/edit",
+            get(status_page::edit).post(status_page::save),
+        )
+        .route("/publish/pages/{reference}/remove", post(one::remove))
+        .route(
+            "/publish/pages/{reference}/posts/{number}/remove",
+            post(one::take_back),
+        )
+        .route(
+            "/new/status-page",
+            get(status_page::new).post(status_page::add),
+        )
+        .layer(DefaultBodyLimit::max(form_page::FORM_MAX))
 }
 
 /// Gives all answers what they have in common, and makes of the paths in them what browsers ask for.
@@ -226,9 +289,7 @@ impl Wanted {
         if !self.part {
             return Html(text).into_response();
         }
-        let digest = token::digest(&text);
-        let tag = digest[..8].iter().map(|byte| format!("{byte:02x}"));
-        let tag = format!("\"{}\"", tag.collect::<String>());
+        let tag = entity_tag(&text);
         if self.known.as_deref() == Some(tag.as_str()) {
             return StatusCode::NOT_MODIFIED.into_response();
         }
@@ -321,7 +382,12 @@ mod tests {
         // What a template puts together stands behind the base.
         let written = ["href=\"{{", "src=\"{{", "action=\"{{"];
         let bases = ["{{ base }}", "{{ frame.base }}"];
-        let is_based = |rest: &str| bases.iter().any(|base| rest.starts_with(base));
+        // Or is a whole URL, which is called so.
+        let is_url = |rest: &str| {
+            let name = rest.split_once(" }}").map(|(name, _)| name);
+            name.is_some_and(|name| name.ends_with("url"))
+        };
+        let is_based = |rest: &str| is_url(rest) || bases.iter().any(|base| rest.starts_with(base));
         let mut put_together = written.iter().flat_map(|start| {
             line.match_indices(start)
                 .map(|(at, _)| at + start.len() - 2)
@@ -334,9 +400,10 @@ mod tests {
     fn no_path_in_a_page_forgets_that_of_the_public_url() {
         let package = Path::new(env!("CARGO_MANIFEST_DIR"));
         let mut found = Vec::new();
-        for folder in ["templates/pages", "assets"] {
-            for file in fs::read_dir(package.join(folder)).unwrap() {
-                let path = file.unwrap().path();
+        for folder in ["templates/pages", "assets", "assets/status"] {
+            let all = fs::read_dir(package.join(folder)).unwrap();
+            let paths = all.map(|one| one.unwrap().path());
+            for path in paths.filter(|path| path.is_file()) {
                 let text = fs::read_to_string(&path).unwrap();
                 let lines = text.lines().filter(|line| leaves_the_base(line));
                 found.extend(lines.map(|line| format!("{}: {line}", path.display())));
@@ -349,6 +416,7 @@ mod tests {
         );
         assert!(leaves_the_base("<a href=\"/agents\">"));
         assert!(leaves_the_base("<a href=\"{{ path }}\">"));
+        assert!(!leaves_the_base("<a href=\"{{ row.url }}\">"));
         assert!(leaves_the_base("fetch(`/live`)"));
         assert!(leaves_the_base("background: url(/assets/icon.svg)"));
     }

@@ -5,24 +5,33 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use askama::Template;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::response::Response;
+use vigilmon_common::certificate;
 use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::unheard::unheard;
 use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
+use vigilmon_proto::keys::without_flags;
 
 use super::format::{When, measured, said, vote};
 use super::incident::agent_name;
 use super::incidents::IncidentRow;
 use super::phases::{Bars, Timing};
+use super::response_times::{Asked, Rendered};
+use super::uptime::{self, Figure};
 use super::{Frame, Pages, Wanted, no};
 use crate::engine::{CommandError, Directory, Handle};
 use crate::store::{RegionResult, ResultQuery};
 use crate::web_sessions::SignedIn;
+
+pub(super) mod actions;
+pub(super) mod form;
+mod layout;
 
 /// Results of a region whose times are drawn.
 pub(super) const BARS: usize = 60;
@@ -32,6 +41,8 @@ const RESULTS_MAX: usize = 1000;
 const LOOK_BACK: Duration = Duration::from_hours(24);
 /// Failures that are shown.
 const FAILURES: usize = 8;
+/// What the fact is called that would help.
+pub(super) const HINT: &str = "Hint";
 /// Incidents that are shown.
 const INCIDENTS: usize = 10;
 
@@ -69,14 +80,21 @@ struct MonitorPage {
     since: When,
     since_ago: When,
     why: String,
+    /// Whether nobody is told when it is down.
+    unheard: bool,
     /// The open incident.
     incident: Option<String>,
     rule: String,
     every: String,
     timeout: String,
     severity: &'static str,
+    certificate: Option<String>,
     labels: Vec<String>,
+    uptime: Vec<Figure>,
     regions: Vec<RegionRow>,
+    response_times: Rendered,
+    /// How many results were looked at for failures.
+    checks: usize,
     failures: Vec<Failure>,
     incidents: Vec<IncidentRow>,
 }
@@ -87,6 +105,7 @@ pub(super) async fn page(
     user: SignedIn,
     wanted: Wanted,
     Path(reference): Path<String>,
+    Query(asked): Query<Asked>,
 ) -> Response {
     let engine = &pages.site.engine;
     let frame = Frame::new(&pages, &user, "monitor", "Monitor");
@@ -94,7 +113,11 @@ pub(super) async fn page(
         Ok(monitor) => monitor,
         Err(error) => return no(&error),
     };
-    match shown(frame, engine, &monitor).await {
+    let response_times = match pages.charts.of(engine, &monitor, &asked).await {
+        Ok(rendered) => rendered,
+        Err(error) => return no(&error),
+    };
+    match shown(frame, engine, &monitor, response_times).await {
         Ok(page) => wanted.answer(&page.frame, &page, &page.as_main()),
         Err(error) => no(&error),
     }
@@ -104,12 +127,14 @@ async fn shown(
     frame: Frame,
     engine: &Handle,
     monitor: &Monitor,
+    response_times: Rendered,
 ) -> Result<MonitorPage, CommandError> {
     let view = engine.view(monitor.id).await?;
     let now = engine.clock().now();
     let results = results(engine, monitor, now).await?;
     let some = engine.incidents_behind(Some(monitor.id), None, false, INCIDENTS);
     let incidents = some.await?;
+    let uptimes = engine.uptime_lately(&[monitor.id]);
     let directory = engine.directory().read();
     let spec = &monitor.spec;
     let assigned = spec.regions.len();
@@ -128,13 +153,22 @@ async fn shown(
         since: When::at(view.since),
         since_ago: When::ago(view.since),
         why: why(&view),
+        unheard: !unheard([monitor.into()], &engine.routing())
+            .names
+            .is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule: format!("{} ({} of {assigned})", spec.quorum, view.required),
         every: duration::format(spec.interval),
         timeout: duration::format(spec.timeout),
         severity: spec.severity.as_str(),
+        certificate: view
+            .certificate_expires_at
+            .map(|end| certificate::valid_until(end, now)),
         labels: labels.collect(),
+        uptime: uptime::figures(uptimes.get(&monitor.id)),
         regions: regions(&view, &results, &directory, now),
+        response_times,
+        checks: results.len(),
         failures: failures(&results, &directory),
         incidents: incidents
             .iter()
@@ -170,7 +204,7 @@ async fn results(
 fn why(view: &View) -> String {
     match (view.status, view.reason.is_empty()) {
         (_, false) => view.reason.clone(),
-        (Status::Paused, true) => "checks are suspended: `vigilmon monitor resume`".to_owned(),
+        (Status::Paused, true) => "checks are suspended until it is resumed".to_owned(),
         (_, true) => format!("no region votes Down; {} needed", view.required),
     }
 }
@@ -226,7 +260,7 @@ fn failures(results: &[RegionResult], directory: &Directory) -> Vec<Failure> {
 pub(super) fn facts(seen: &Observation) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
     if !seen.hint.is_empty() {
-        facts.push(("Hint", seen.hint.clone()));
+        facts.push((HINT, without_flags(&seen.hint)));
     }
     if let Some(status) = seen.status_code {
         facts.push(("Status", status.to_string()));

@@ -13,8 +13,8 @@ use vigilmon_common::name::Region;
 use super::format::{When, counted, said, vote};
 use super::heartbeats::{self, Summary};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
-use super::{Frame, Pages, Wanted, no};
-use crate::engine::Directory;
+use super::{Frame, Pages, Wanted, no, uptime};
+use crate::engine::{Directory, UptimeLately};
 use crate::web_sessions::SignedIn;
 
 /// A monitor with more regions shows its votes without their names.
@@ -84,6 +84,7 @@ struct Row {
     /// Down in some regions only.
     failing: bool,
     since: When,
+    uptime: uptime::Listed,
     why: String,
     votes: Vec<Vote>,
     named: bool,
@@ -119,12 +120,13 @@ pub(super) async fn page(
         Ok(views) => views,
         Err(error) => return no(&error),
     };
+    let uptimes = engine.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = OverviewPage {
         verdict: verdict(&selected.counts, around.exist, &listed("monitor", &around)),
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,
-        rows: rows(&engine.directory().read(), &views, &selected.ids),
+        rows: rows(&engine.directory().read(), &views, &uptimes, &selected.ids),
         frame,
     };
     wanted.answer(&page.frame, &page, &page.as_main())
@@ -152,7 +154,12 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
     }
 }
 
-fn rows(directory: &Directory, views: &HashMap<MonitorId, View>, ids: &[MonitorId]) -> Vec<Row> {
+fn rows(
+    directory: &Directory,
+    views: &HashMap<MonitorId, View>,
+    uptimes: &HashMap<MonitorId, UptimeLately>,
+    ids: &[MonitorId],
+) -> Vec<Row> {
     let row = |id: &MonitorId| {
         let (monitor, view) = (directory.monitor_by_id(*id)?, views.get(id)?);
         let name = |region: &Region| directory.display_name(region);
@@ -168,6 +175,7 @@ fn rows(directory: &Directory, views: &HashMap<MonitorId, View>, ids: &[MonitorI
             status: view.status.as_str(),
             failing: view.status != Status::Down && view.failing_since.is_some(),
             since: When::ago(view.since),
+            uptime: uptime::Listed::of(uptimes.get(id)),
             why: why(view, &name),
             votes: votes.collect(),
             named: view.regions.len() <= NAMED_MAX,

@@ -1,6 +1,5 @@
 mod bodies;
 mod connections;
 mod forms;
-mod scene;
 mod secrets;
 mod slugs;

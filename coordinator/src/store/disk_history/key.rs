@@ -3,7 +3,9 @@
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::identity;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked};
 
+use crate::store::history::kept_under;
 use crate::store::{DeliveryPlace, HistoryNo, PendingId};
 
 /// Collects the parts of a key.
@@ -76,6 +78,51 @@ pub(super) fn block_hour(key: &[u8]) -> Option<u8> {
     key.get(17).copied()
 }
 
+/// What all keys of a monitor's blocks of an hour of the day begin with.
+pub(super) fn blocks_of_hour(monitor: MonitorId, hour: u8) -> Vec<u8> {
+    Key::new().monitor(monitor).bytes(&[hour]).done()
+}
+
+/// Where the monitor that a key of a day or a month begins with is followed by the next.
+pub(super) fn next_monitor(key: &[u8]) -> Option<(MonitorId, Vec<u8>)> {
+    let monitor = key.get(1..17)?.try_into().ok()?;
+    Some((MonitorId::from_bytes(monitor), behind(&key[..17])))
+}
+
+/// The summaries of an hour.
+pub(super) fn summary(monitor: MonitorId, hour: Time) -> Vec<u8> {
+    Key::new().monitor(monitor).time(hour).done()
+}
+
+/// The hour in a summary's key.
+pub(super) fn summary_hour(key: &[u8]) -> Option<Time> {
+    time_of(key.get(17..25)?)
+}
+
+/// That an hour is to be summarised.
+pub(super) fn unsummarised(hour: Time) -> Vec<u8> {
+    Key::new().time(hour).done()
+}
+
+/// That an hour of one monitor is to be summarised again.
+pub(super) fn unsummarised_of(hour: Time, monitor: MonitorId) -> Vec<u8> {
+    Key::new().time(hour).monitor(monitor).done()
+}
+
+/// What is to be summarised: an hour, and of which monitor if not of all.
+pub(super) fn unsummarised_parts(key: &[u8]) -> Option<(Time, Option<MonitorId>)> {
+    let (hour, monitor) = key.split_at_checked(8)?;
+    let monitor = monitor.get(1..17).map(<[u8; 16]>::try_from);
+    let monitor = monitor.transpose().ok()?.map(MonitorId::from_bytes);
+    Some((time_of(hour)?, monitor))
+}
+
+/// The time that [`Key::time`] wrote.
+pub(super) fn time_of(bytes: &[u8]) -> Option<Time> {
+    let number = u64::from_be_bytes(bytes.try_into().ok()?) ^ 1 << 63;
+    Some(Time::from_millis(number.cast_signed()))
+}
+
 pub(super) fn audit(at: Time, place: PendingId) -> Vec<u8> {
     Key::new().time(at).bytes(&event(place)).done()
 }
@@ -145,4 +192,22 @@ pub(super) fn incidents_of(monitor: MonitorId, at: Time) -> Vec<u8> {
 pub(super) fn incident_of(monitor: MonitorId, at: Time, id: IncidentId) -> Vec<u8> {
     let of_monitor = Key::new().bytes(&incidents_of(monitor, at));
     of_monitor.bytes(id.as_bytes()).done()
+}
+
+/// What the keys of marks that are kept under this time or a later one are not before.
+pub(super) fn marks(time: Time) -> Vec<u8> {
+    Key::new().time(time).done()
+}
+
+pub(super) fn mark(mark: &Mark) -> Vec<u8> {
+    let key = Key::new().time(kept_under(mark));
+    match mark.what {
+        Marked::Running => key.bytes(&[0]),
+        Marked::Unjudged(monitor) => key.bytes(&[1]).bytes(monitor.as_bytes()),
+        Marked::Down(monitor, incident) => {
+            let of = key.bytes(&[2]).bytes(monitor.as_bytes());
+            of.bytes(incident.as_bytes())
+        }
+    }
+    .done()
 }

@@ -7,6 +7,9 @@
 //! the log first and then through the monitor's blocks; what it meets twice (sent twice, or
 //! sealed in between) counts once. A late result is a block beside the others of its hour.
 //!
+//! # What outlives the results
+//! See [`summaries`].
+//!
 //! # How pings lie
 //! See [`pings`]: in a log until all heartbeats are stored as of them, and the last ones of each
 //! heartbeat in a ring of its own.
@@ -17,9 +20,11 @@
 
 mod events;
 mod key;
+mod marks;
 mod pings;
 mod read;
 mod seal;
+mod summaries;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,12 +35,13 @@ use bytes::Bytes;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, Epoch, MonitorId};
 use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Mark;
 use vigilmon_runtime::fault;
 
 use super::error::Cause;
 use super::fjall_tables::{Put, Table, Tables};
-use super::history::day_of;
 use super::owner::{Engine, Failure, Owner, Reply, caught};
 use super::record::{self, results};
 use super::{
@@ -54,7 +60,7 @@ pub struct DiskHistory {
     owner: Owner<Writer>,
     /// Taken when the store is closed.
     tables: Mutex<Option<Arc<Tables>>>,
-    /// One sealing at a time.
+    /// One sealing, summarising or dropping at a time.
     sealing: Arc<Mutex<()>>,
     last: Arc<AtomicU64>,
     last_ping: Arc<AtomicU64>,
@@ -105,7 +111,9 @@ impl DiskHistory {
     /// What is wrong with it.
     pub(super) fn open(folder: &Path, witness: Witness) -> Result<Self, Cause> {
         let tables = Arc::new(caught(|| Tables::open(folder))?);
+        caught(|| marks::begin(&tables))?;
         let newest = caught(|| newest(&tables))?;
+        caught(|| summaries::begin(&tables))?;
         let last = Arc::new(AtomicU64::new(newest.0));
         let groups = caught(|| pings::Groups::load(&tables))?;
         let last_ping = Arc::new(AtomicU64::new(groups.last()));
@@ -312,6 +320,20 @@ impl HistoryStore for DiskHistory {
         self.owner.ask(|reply| Request::Record(puts, reply)).await
     }
 
+    async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError> {
+        let puts = marks.iter().flat_map(marks::puts).collect();
+        self.owner.ask(|reply| Request::Record(puts, reply)).await
+    }
+
+    async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
+        self.run(move |tables| marks::since(tables, since)).await
+    }
+
+    async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError> {
+        self.run(move |tables| marks::drop_before(tables, time))
+            .await
+    }
+
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
@@ -321,12 +343,34 @@ impl HistoryStore for DiskHistory {
         .await
     }
 
+    async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
+        let sealing = Arc::clone(&self.sealing);
+        self.run(move |tables| {
+            let _one = sealing.lock().unwrap_or_else(PoisonError::into_inner);
+            summaries::step(tables, now)
+        })
+        .await
+    }
+
+    async fn response_times(
+        &self,
+        monitor: MonitorId,
+        span: SteppedSpan,
+    ) -> Result<Points, StoreError> {
+        self.run(move |tables| summaries::response_times(tables, monitor, span))
+            .await
+    }
+
+    async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError> {
+        self.run(move |tables| summaries::drop_summaries(tables, time))
+            .await
+    }
+
     async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
             let _one = sealing.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut past = tables.days().into_iter().filter(|day| *day < day_of(time));
-            past.try_for_each(|day| tables.drop_day(day))?;
+            summaries::drop_results(tables, time)?;
             events::drop_before(tables, time)
         })
         .await
@@ -381,6 +425,7 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
                 let of_monitor = key::incident_of(facts.id, i.decided_at, i.id);
                 puts.push((Table::IncidentsOf, of_monitor, Some(Vec::new())));
             }
+            puts.extend(marks::of_incident(i));
             puts
         }
     }

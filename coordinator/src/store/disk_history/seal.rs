@@ -6,13 +6,14 @@
 
 use std::ops::ControlFlow::{Break, Continue};
 
+use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 
 use super::read::unreadable;
-use super::{SEALED, key};
+use super::{SEALED, key, summaries};
 use crate::store::error::Cause;
 use crate::store::fjall_tables::{Put, Table, Tables};
-use crate::store::history::day_of;
+use crate::store::history::{day_of, hour_of_day};
 use crate::store::record::results;
 use crate::store::{HistoryNo, RegionResult, SEAL_AGE};
 
@@ -20,8 +21,6 @@ use crate::store::{HistoryNo, RegionResult, SEAL_AGE};
 const PASS_MAX: usize = 1_000_000;
 /// About how many results are in memory at once.
 const PART_MAX: usize = 100_000;
-
-const HOUR_MILLIS: i64 = 60 * 60 * 1000;
 
 /// The number up to which groups were sealed.
 pub(super) fn sealed(tables: &Tables) -> Result<HistoryNo, Cause> {
@@ -40,7 +39,8 @@ pub(super) fn seal(tables: &Tables, applied: HistoryNo, now: Time) -> Result<usi
         };
         let parts = pass.results.div_ceil(PART_MAX).clamp(1, 256);
         for part in 0..parts {
-            write_blocks(tables, read_part(tables, first, last, part, parts)?, first)?;
+            let results = read_part(tables, first, last, part, parts)?;
+            write_blocks(tables, results, first, now)?;
         }
         let mut puts: Vec<Put> = Vec::with_capacity(pass.groups.len() + 1);
         puts.extend(pass.groups.into_iter().map(|key| (Table::Log, key, None)));
@@ -105,18 +105,23 @@ fn write_blocks(
     tables: &Tables,
     mut all: Vec<RegionResult>,
     first: HistoryNo,
+    now: Time,
 ) -> Result<(), Cause> {
-    let hour = |r: &RegionResult| r.result.started.as_millis().div_euclid(HOUR_MILLIS);
+    let hour = |r: &RegionResult| r.result.started.floor(HOUR);
     let block = |r: &RegionResult| (hour(r), r.result.monitor, r.result.agent);
     all.sort_by_key(|r| (block(r), r.result.run, r.result.started));
     all.dedup_by_key(|r| r.natural_key());
     let mut puts: Vec<Put> = Vec::new();
     for same in all.chunk_by(|a, b| block(a) == block(b)) {
         let (hour, monitor, agent) = block(&same[0]);
-        let of_day = u8::try_from(hour.rem_euclid(24)).unwrap_or(0);
-        let day = Table::Day(day_of(same[0].result.started));
-        let key = key::block(monitor, of_day, agent, first);
+        let day = Table::Day(day_of(hour));
+        let key = key::block(monitor, hour_of_day(hour), agent, first);
         puts.push((day, key, Some(results::encode(same.iter()))));
+    }
+    for same in all.chunk_by(|a, b| hour(a) == hour(b)) {
+        let of_monitors = same.chunk_by(|a, b| a.result.monitor == b.result.monitor);
+        let monitors = of_monitors.map(|results| results[0].result.monitor);
+        puts.extend(summaries::notes(tables, hour(&same[0]), monitors, now)?);
     }
     tables.write(puts, false)
 }

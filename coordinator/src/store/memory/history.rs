@@ -1,6 +1,6 @@
 //! The history in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,11 +9,13 @@ use bytes::Bytes;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
 use vigilmon_common::result::Run;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, outages};
 
 use super::pings::Pings;
-use crate::store::history::day_of;
+use crate::store::history::{day_of, is_due, kept_under, month_of};
 use crate::store::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, EventRecord, Health,
     HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, SEAL_AGE,
@@ -42,6 +44,12 @@ struct Inner {
     events: BTreeMap<PendingId, EventRecord>,
     events_dropped: Option<PendingId>,
     pings: Pings,
+    marks: BTreeMap<(Time, Marked), Mark>,
+    /// Hours whose results are not in their summaries yet.
+    unsummarised: BTreeSet<(Time, MonitorId)>,
+    summaries: BTreeMap<(MonitorId, Time), Points>,
+    /// The first day whose results were not dropped.
+    first_day: Option<i64>,
 }
 
 impl MemoryHistory {
@@ -221,6 +229,27 @@ impl HistoryStore for MemoryHistory {
         Ok(())
     }
 
+    async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError> {
+        self.health.check()?;
+        let mut inner = self.inner();
+        marks.iter().for_each(|mark| inner.mark(*mark));
+        Ok(())
+    }
+
+    async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
+        self.health.check()?;
+        let inner = self.inner();
+        let met = inner.marks.range((since - RUNNING_MAX, Marked::Running)..);
+        Ok(met.map(|(_, mark)| *mark).collect())
+    }
+
+    async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError> {
+        self.health.check()?;
+        let mut inner = self.inner();
+        inner.marks = inner.marks.split_off(&(time, Marked::Running));
+        Ok(())
+    }
+
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
         self.health.check()?;
         let mut inner = self.inner();
@@ -235,19 +264,73 @@ impl HistoryStore for MemoryHistory {
                 taken += 1;
                 let r = &result.result;
                 let key = (r.monitor, r.started, r.agent, r.run);
+                let hour = (r.started.floor(HOUR), r.monitor);
+                if Some(day_of(hour.0)) >= inner.first_day {
+                    inner.unsummarised.insert(hour);
+                }
                 inner.results.entry(key).or_insert(result);
             }
         }
         Ok(taken)
     }
 
+    async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
+        self.health.check()?;
+        let mut inner = self.inner();
+        let first = inner.unsummarised.first().copied();
+        let Some((hour, monitor)) = first.filter(|(hour, _)| is_due(*hour, now)) else {
+            return Ok(false);
+        };
+        inner.unsummarised.pop_first();
+        let sealed = inner.results.values();
+        let found = timings(sealed, monitor, hour, hour + HOUR);
+        let mut points = Points::new();
+        summarise(found, HOUR, &mut points);
+        inner.summaries.insert((monitor, hour), points);
+        Ok(true)
+    }
+
+    async fn response_times(
+        &self,
+        monitor: MonitorId,
+        span: SteppedSpan,
+    ) -> Result<Points, StoreError> {
+        self.health.check()?;
+        let inner = self.inner();
+        let mut points = Points::new();
+        let hours = span.from..span.results_from.min(span.to);
+        for ((_, hour), regions) in inner.summaries.iter().filter(|((of, _), _)| *of == monitor) {
+            for ((region, _), summary) in regions.iter().filter(|_| hours.contains(hour)) {
+                let point = (region.clone(), hour.floor(span.step));
+                points.entry(point).or_default().merge(summary);
+            }
+        }
+        let unsealed = inner.chunks.values().flat_map(|c| &c.results);
+        let all = inner.results.values().chain(unsealed);
+        let found = timings(all, monitor, span.results_from, span.to);
+        summarise(found, span.step, &mut points);
+        Ok(points)
+    }
+
+    async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError> {
+        self.health.check()?;
+        let summaries = &mut self.inner().summaries;
+        summaries.retain(|(_, hour), _| month_of(*hour) >= month_of(time));
+        Ok(())
+    }
+
     async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
         self.health.check()?;
-        let first_day = day_of(time);
         let mut inner = self.inner();
+        let unsealed = inner.chunks.values().flat_map(|c| &c.results);
+        let unsealed = unsealed.map(|r| r.result.started);
+        let unsummarised = inner.unsummarised.iter().map(|(hour, _)| *hour);
+        let kept = unsealed.chain(unsummarised).map(day_of);
+        let first_day = kept.chain([day_of(time)]).min();
+        inner.first_day = inner.first_day.max(first_day);
         inner
             .results
-            .retain(|(_, started, _, _), _| day_of(*started) >= first_day);
+            .retain(|(_, started, _, _), _| Some(day_of(*started)) >= first_day);
         while let Some(oldest) = inner.events.first_entry() {
             if oldest.get().at >= time {
                 break;
@@ -272,6 +355,20 @@ impl HistoryStore for MemoryHistory {
     }
 }
 
+/// What summaries take of a monitor's results in a span.
+fn timings<'a>(
+    results: impl Iterator<Item = &'a RegionResult>,
+    monitor: MonitorId,
+    from: Time,
+    to: Time,
+) -> Vec<Timing> {
+    let wanted = results.filter(|r| {
+        let started = r.result.started;
+        r.result.monitor == monitor && (from..to).contains(&started)
+    });
+    wanted.map(RegionResult::timing).collect()
+}
+
 impl Inner {
     fn record(&mut self, record: HistoryRecord) {
         match record {
@@ -281,7 +378,21 @@ impl Inner {
             }
             HistoryRecord::Event(e) => drop(self.events.insert(e.cursor, e)),
             HistoryRecord::Span(s) => drop(self.spans.insert((s.monitor, s.from, s.agent), s)),
-            HistoryRecord::Incident(i) => drop(self.incidents.insert((i.decided_at, i.id), *i)),
+            HistoryRecord::Incident(i) => {
+                let over = outages(&i).into_iter().filter(|one| one.to.is_some());
+                over.for_each(|outage| self.mark(outage));
+                self.incidents.insert((i.decided_at, i.id), *i);
+            }
         }
+    }
+
+    fn mark(&mut self, mark: Mark) {
+        if let (Marked::Unjudged(_), Some(to)) = (mark.what, mark.to) {
+            self.marks.remove(&(Time::FAR_FUTURE, mark.what));
+            if to <= mark.from {
+                return;
+            }
+        }
+        self.marks.insert((kept_under(&mark), mark.what), mark);
     }
 }

@@ -124,6 +124,10 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(channels.map(|c| Change::PutChannel(Box::new(c))));
     let routes = state.routes.into_values();
     puts.extend(routes.map(|r| Change::PutRoute(Box::new(r))));
+    let pages = state.status_pages.into_values();
+    puts.extend(pages.map(|p| Change::PutStatusPage(Box::new(p))));
+    let posts = state.posts.into_iter();
+    puts.extend(posts.map(|((page, _), post)| Change::PutPost(page, Box::new(post))));
     puts.extend(state.regions.into_values().map(Change::PutRegion));
     puts.extend(state.agents.into_values().map(Change::PutAgent));
     puts.extend(state.agent_tokens.into_values().map(Change::PutAgentToken));
@@ -161,6 +165,10 @@ impl Inner {
             Change::RemoveChannel(id) => drop(state.channels.remove(&id)),
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
             Change::RemoveRoute(id) => drop(state.routes.remove(&id)),
+            Change::PutStatusPage(page) => drop(state.status_pages.insert(page.id, *page)),
+            Change::RemoveStatusPage(id) => drop(state.status_pages.remove(&id)),
+            Change::PutPost(page, post) => drop(state.posts.insert((page, post.number), *post)),
+            Change::RemovePost(page, number) => drop(state.posts.remove(&(page, number))),
             Change::PutRegion(region) => {
                 state.regions.insert(region.region.clone(), region);
             }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use vigilmon_common::heartbeat::{
-    Durable, Heartbeat, HeartbeatDraft, HeartbeatSpec, KeptBody, LastPing, OpenRun, PingToken,
-    Schedule, Spell, Unobserved,
+    Downtime, Durable, Heartbeat, HeartbeatDraft, HeartbeatSpec, KeptBody, LastPing, OpenRun,
+    PingToken, Schedule, Unobserved,
 };
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::IncidentLog;
@@ -143,10 +143,10 @@ pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
         since_ms: millis(durable.since),
         anchor_ms: millis(durable.anchor),
         moved_ms: span(durable.moved),
-        spell: durable.spell.map(spell_message),
+        spell: durable.downtime.map(downtime_message),
         unobserved: durable.unobserved.map(|u| pb::Unobserved {
             due_ms: u.due.as_millis(),
-            spell: Some(spell_message(u.spell)),
+            spell: Some(downtime_message(u.downtime)),
         }),
         runs: durable.runs.iter().map(run_message).collect(),
         last_run_ms: durable.last_run.map(span),
@@ -193,7 +193,7 @@ pub(super) fn durable(
         since: m.since_ms.map(time),
         anchor: m.anchor_ms.map(time),
         moved: Duration::from_millis(m.moved_ms),
-        spell: m.spell.map(spell),
+        downtime: m.spell.map(downtime),
         unobserved: m.unobserved.map(unobserved).transpose()?,
         runs: m.runs.into_iter().map(run).collect(),
         last_run: m.last_run_ms.map(Duration::from_millis),
@@ -208,8 +208,8 @@ pub(super) fn durable(
 }
 
 /// What decides on a heartbeat in a store that has none of the pings of before. A miss that our own
-/// downtime excused is over where the incident that told of it is, up to `told_until`: the ping that
-/// ended it is one of those.
+/// downtime excused is over where the incident that told of it is, up to `told_until`: the ping
+/// that ended it is one of those.
 pub(super) fn without_pings(value: &[u8], told_until: Option<Time>) -> Option<Vec<u8>> {
     let mut m: pb::HeartbeatDurable = unframe(value).ok()?;
     m.seq = 0;
@@ -222,15 +222,15 @@ pub(super) fn without_pings(value: &[u8], told_until: Option<Time>) -> Option<Ve
     Some(frame(&m))
 }
 
-fn spell_message(spell: Spell) -> pb::Spell {
+fn downtime_message(downtime: Downtime) -> pb::Spell {
     pb::Spell {
-        from_ms: spell.from.as_millis(),
-        to_ms: spell.to.as_millis(),
+        from_ms: downtime.from.as_millis(),
+        to_ms: downtime.to.as_millis(),
     }
 }
 
-fn spell(m: pb::Spell) -> Spell {
-    Spell {
+fn downtime(m: pb::Spell) -> Downtime {
+    Downtime {
         from: time(m.from_ms),
         to: time(m.to_ms),
         stepped: Duration::ZERO,
@@ -240,7 +240,7 @@ fn spell(m: pb::Spell) -> Spell {
 fn unobserved(m: pb::Unobserved) -> Result<Unobserved, Invalid> {
     Ok(Unobserved {
         due: time(m.due_ms),
-        spell: spell(required(m.spell, "spell")?),
+        downtime: downtime(required(m.spell, "spell")?),
     })
 }
 
@@ -251,7 +251,7 @@ fn run_message(run: &OpenRun) -> pb::OpenRun {
         overrun: run.overrun,
         spared_ms: span(run.spared),
         n: run.n,
-        unheard: run.unheard,
+        unheard: run.end_may_be_lost,
         told: run.told,
     }
 }
@@ -260,7 +260,7 @@ fn run(m: pb::OpenRun) -> OpenRun {
     OpenRun {
         rid: (!m.rid.is_empty()).then(|| m.rid.into()),
         n: m.n,
-        unheard: m.unheard,
+        end_may_be_lost: m.unheard,
         told: m.told,
         started: time(m.started_ms),
         overrun: m.overrun,

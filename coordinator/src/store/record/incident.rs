@@ -127,6 +127,7 @@ fn transition_message(t: &Transition) -> pb::Transition {
         by: t.by.clone(),
         note: t.note.clone(),
         scope: t.scope.to_string(),
+        since_ms: millis(t.since),
         evidence: t.evidence.as_ref().map(|e| pb::Evidence {
             rule: e.rule.clone(),
             policy: e.policy.clone(),
@@ -146,6 +147,7 @@ fn transition(m: pb::Transition) -> Result<Transition, Invalid> {
         by: m.by,
         note: m.note,
         scope: word(&m.scope)?,
+        since: m.since_ms.map(time),
         evidence: m.evidence.map(evidence).transpose()?,
     })
 }

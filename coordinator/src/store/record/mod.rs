@@ -15,11 +15,14 @@ mod fleet;
 mod heartbeat;
 mod history;
 mod incident;
+mod mark;
 mod monitor;
 pub(super) mod pings;
 pub(super) mod results;
 mod row;
 pub(super) mod state;
+mod status_page;
+pub(super) mod summaries;
 
 pub use monitor::{Plain, Seal, SealError};
 

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use vigilmon_common::decide::{Durable, Said, Status};
-use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
+use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::warning::{DegradedWarning, Warned};
 use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};
 
 use super::{Invalid, frame, id, pb, raw, region, required, time, unframe};
@@ -140,7 +141,56 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
             .map_or("", |said| said.status.as_str())
             .to_owned(),
         status_since_ms: durable.said.map_or(0, |said| said.since.as_millis()),
+        degraded: durable
+            .warned
+            .degraded
+            .as_ref()
+            .map(|slow| pb::DegradedWarning {
+                id: raw(slow.id.as_bytes()),
+                seq: slow.seq,
+                since_ms: slow.since.as_millis(),
+                severity: slow.severity.to_string(),
+                told: slow.told.iter().map(|id| raw(id.as_bytes())).collect(),
+            }),
+        certificates: durable
+            .warned
+            .certificates
+            .iter()
+            .map(|&(expires, threshold)| pb::CertificateWarning {
+                expires_ms: expires.as_millis(),
+                threshold_ms: millis(threshold),
+            })
+            .collect(),
     }
+}
+
+fn warned(
+    degraded: Option<pb::DegradedWarning>,
+    certificates: &[pb::CertificateWarning],
+) -> Result<Warned, Invalid> {
+    let degraded = degraded.map(|slow| -> Result<DegradedWarning, Invalid> {
+        let severity = slow.severity.parse();
+        let told = slow.told.iter().map(|told| id(told, ChannelId::from_bytes));
+        Ok(DegradedWarning {
+            id: id(&slow.id, WarningId::from_bytes)?,
+            seq: slow.seq,
+            since: time(slow.since_ms),
+            severity: severity.map_err(|_| Invalid("it is no severity".to_owned()))?,
+            told: told.collect::<Result<_, _>>()?,
+        })
+    });
+    Ok(Warned {
+        degraded: degraded.transpose()?,
+        certificates: certificates
+            .iter()
+            .map(|one| {
+                (
+                    time(one.expires_ms),
+                    Duration::from_millis(one.threshold_ms),
+                )
+            })
+            .collect(),
+    })
 }
 
 /// What decides on the monitor with this key, and the id of its open incident.
@@ -169,6 +219,7 @@ pub(super) fn durable(
         muted_regions: muted.collect::<Result<_, _>>()?,
         recovered: recovered.collect::<Result<_, _>>()?,
         said,
+        warned: warned(m.degraded, &m.certificates)?,
     };
     Ok((id(key, MonitorId::from_bytes)?, durable, open))
 }

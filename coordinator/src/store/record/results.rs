@@ -8,7 +8,8 @@ use std::time::Duration;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Meaning;
 use vigilmon_common::name::Region;
-use vigilmon_common::outcome::{Outcome, Reason};
+use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason};
+use vigilmon_common::response_times::Timing;
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
 
@@ -45,6 +46,39 @@ pub(in crate::store) fn decode_where(
     is_wanted: impl Fn(MonitorId) -> bool,
 ) -> Result<Vec<RegionResult>, Invalid> {
     from_columns(unframe(bytes)?, is_wanted)
+}
+
+/// Adds what summaries take of a monitor's results in a group or a block.
+pub(in crate::store) fn timings(
+    bytes: &[u8],
+    wanted: MonitorId,
+    found: &mut Vec<Timing>,
+) -> Result<(), Invalid> {
+    let m: pb::Results = unframe(bytes)?;
+    let count = m.count as usize;
+    if count == 0 {
+        return Ok(());
+    }
+    let sources = sources(&m.sources)?;
+    let mut asked = m.asked.iter().copied().peekable();
+    let rows = Rows::new(&m, count)?;
+    for (number, index) in (0..m.count).zip(0..count) {
+        let asked = asked.next_if(|a| a.index == number);
+        if rows.monitor(index) != wanted {
+            continue;
+        }
+        let (agent, region) = source(&sources, rows.source.at(index))?;
+        found.push(Timing {
+            agent: *agent,
+            run: rows.run(index, asked),
+            region: region.clone(),
+            started: rows.started(index),
+            outcome: outcome_kind(rows.outcome.at(index))?,
+            took: Duration::from_micros(rows.took.at(index)),
+            phases: rows.phases(index),
+        });
+    }
+    Ok(())
 }
 
 /// What a group is about, read without the rest of it.
@@ -243,9 +277,7 @@ fn from_columns(
         if !is_wanted(monitor) {
             continue;
         }
-        let (agent, region) = sources
-            .get(rows.source.at(index) as usize)
-            .ok_or_else(|| Invalid::new("a result has no source"))?;
+        let (agent, region) = source(&sources, rows.source.at(index))?;
         let result = rows.result(index, monitor, *agent, asked, detail)?;
         let region = region.clone();
         results.push(RegionResult { region, result });
@@ -256,6 +288,11 @@ fn from_columns(
 fn sources(messages: &[pb::Source]) -> Result<Vec<(AgentId, Region)>, Invalid> {
     let source = |s: &pb::Source| Ok((id(&s.agent, AgentId::from_bytes)?, region(&s.region)?));
     messages.iter().map(source).collect()
+}
+
+fn source(sources: &[(AgentId, Region)], place: u32) -> Result<&(AgentId, Region), Invalid> {
+    let source = sources.get(place as usize);
+    source.ok_or_else(|| Invalid::new("a result has no source"))
 }
 
 /// The columns of a message, each of the right length.
@@ -270,7 +307,7 @@ struct Rows<'a> {
     took: Column<'a, u64>,
     late: Column<'a, u64>,
     outcome: Column<'a, u32>,
-    phases: [Column<'a, u64>; 5],
+    phase_columns: [Column<'a, u64>; 5],
 }
 
 impl<'a> Rows<'a> {
@@ -286,7 +323,7 @@ impl<'a> Rows<'a> {
             took: Column::new(&m.took_us, count)?,
             late: Column::new(&m.late_us, count)?,
             outcome: Column::new(&m.outcome, count)?,
-            phases: [
+            phase_columns: [
                 Column::new(&m.dns_us1, count)?,
                 Column::new(&m.connect_us1, count)?,
                 Column::new(&m.tls_us1, count)?,
@@ -300,6 +337,33 @@ impl<'a> Rows<'a> {
         of_halves(self.monitor_high.at(index), self.monitor_low.at(index))
     }
 
+    fn started(&self, index: usize) -> Time {
+        let after = self.started_after.at(index).cast_signed();
+        time(self.earliest_ms.wrapping_add(after))
+    }
+
+    fn run(&self, index: usize, asked: Option<pb::Asked>) -> Run {
+        match asked {
+            Some(pb::Asked { nonce, n, .. }) => Run::Asked { nonce, n },
+            None => {
+                let started = self.started(index).as_millis();
+                Run::Slot(time(started.wrapping_sub(self.slot_before.at(index))))
+            }
+        }
+    }
+
+    fn phases(&self, index: usize) -> Phases {
+        let [dns, connect, tls, first_byte, transfer] =
+            std::array::from_fn(|i| self.phase_columns[i].at(index).checked_sub(1)).map(span);
+        Phases {
+            dns,
+            connect,
+            tls,
+            first_byte,
+            transfer,
+        }
+    }
+
     fn result(
         &self,
         index: usize,
@@ -308,33 +372,20 @@ impl<'a> Rows<'a> {
         asked: Option<pb::Asked>,
         detail: Option<pb::Detail>,
     ) -> Result<CheckResult, Invalid> {
-        let after = self.started_after.at(index).cast_signed();
-        let started = self.earliest_ms.wrapping_add(after);
-        let slot = started.wrapping_sub(self.slot_before.at(index));
-        let [dns, connect, tls, first_byte, transfer] =
-            std::array::from_fn(|i| self.phases[i].at(index).checked_sub(1)).map(span);
         let detail = detail.unwrap_or_default();
         let observed = detail.observation.map(observation).transpose()?;
         Ok(CheckResult {
             monitor,
             agent,
-            run: match asked {
-                Some(pb::Asked { nonce, n, .. }) => Run::Asked { nonce, n },
-                None => Run::Slot(time(slot)),
-            },
+            run: self.run(index, asked),
             meaning: Meaning(self.meaning.at(index)),
-            started: time(started),
+            started: self.started(index),
             took: Duration::from_micros(self.took.at(index)),
             lateness: Duration::from_micros(self.late.at(index)),
             outcome: outcome(self.outcome.at(index), detail.reason)?,
-            phases: Phases {
-                dns,
-                connect,
-                tls,
-                first_byte,
-                transfer,
-            },
+            phases: self.phases(index),
             observation: observed.map(Box::new),
+            certificate: None,
         })
     }
 }
@@ -346,6 +397,16 @@ fn outcome(code: u32, because: Option<pb::Reason>) -> Result<Outcome, Invalid> {
         1 => Ok(Outcome::Degraded(because()?)),
         2 => Ok(Outcome::Down(because()?)),
         3 => Ok(Outcome::Inconclusive(because()?)),
+        _ => Err(Invalid(format!("{code} is no outcome"))),
+    }
+}
+
+fn outcome_kind(code: u32) -> Result<OutcomeKind, Invalid> {
+    match code {
+        0 => Ok(OutcomeKind::Up),
+        1 => Ok(OutcomeKind::Degraded),
+        2 => Ok(OutcomeKind::Down),
+        3 => Ok(OutcomeKind::Inconclusive),
         _ => Err(Invalid(format!("{code} is no outcome"))),
     }
 }

@@ -1,6 +1,6 @@
 //! Outbox rows as records.
 
-use vigilmon_common::id::{ChannelId, IncidentId};
+use vigilmon_common::id::{ChannelId, IncidentId, WarningId};
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
 
 use super::pb::row::{Settled, Subject};
@@ -13,6 +13,7 @@ impl Stored for Row {
     fn to_message(&self) -> pb::Row {
         let subject = match &self.subject {
             RowSubject::Incident(id) => Subject::Incident(raw(id.as_bytes())),
+            RowSubject::Warning(id) => Subject::Warning(raw(id.as_bytes())),
             RowSubject::Test(text) => Subject::Test(text.clone()),
         };
         let settled = match &self.state {
@@ -55,6 +56,7 @@ impl Stored for Row {
     fn from_message(m: pb::Row) -> Result<Self, Invalid> {
         let subject = match required(m.subject, "subject")? {
             Subject::Incident(bytes) => RowSubject::Incident(id(&bytes, IncidentId::from_bytes)?),
+            Subject::Warning(bytes) => RowSubject::Warning(id(&bytes, WarningId::from_bytes)?),
             Subject::Test(text) => RowSubject::Test(text),
         };
         let state = match m.settled {

@@ -6,12 +6,13 @@
 
 use std::time::Duration;
 
-use vigilmon_common::id::{Epoch, IncidentId, MonitorId};
+use vigilmon_common::id::{Epoch, IncidentId, MonitorId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::time::Time;
 
 use super::{
-    Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, monitor, pb, raw, time, unframe,
+    Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, monitor, pb, raw, status_page,
+    time, unframe,
 };
 use crate::store::change::incident_gone;
 use crate::store::{
@@ -43,10 +44,12 @@ enum Table {
     Pending = 13,
     Heartbeat = 14,
     HeartbeatDurable = 15,
+    StatusPage = 16,
+    Post = 17,
 }
 
 impl Table {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 17] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -62,6 +65,8 @@ impl Table {
         Self::Pending,
         Self::Heartbeat,
         Self::HeartbeatDurable,
+        Self::StatusPage,
+        Self::Post,
     ];
 }
 
@@ -143,7 +148,7 @@ impl Writes {
     fn add(&mut self, place: u32, change: Change, seal: &dyn Seal) {
         use Table::{
             Agent, AgentToken, ApiToken, Channel, Durable, Generation, Heartbeat, HeartbeatDurable,
-            Monitor, Region, Route, Row,
+            Monitor, Region, Route, Row, StatusPage,
         };
         match change {
             Change::PutMonitor(m) => {
@@ -176,6 +181,13 @@ impl Writes {
             Change::RemoveChannel(id) => self.remove(fleet(Channel, id.as_bytes())),
             Change::PutRoute(r) => self.put(fleet(Route, r.id.as_bytes()), &*r),
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
+            Change::PutStatusPage(p) => self.put(fleet(StatusPage, p.id.as_bytes()), &*p),
+            Change::RemoveStatusPage(id) => self.remove(fleet(StatusPage, id.as_bytes())),
+            Change::PutPost(page, post) => {
+                let value = frame(&status_page::post_message(page, &post));
+                self.writes.push((post_key(page, post.number), Some(value)));
+            }
+            Change::RemovePost(page, number) => self.remove(post_key(page, number)),
             Change::PutRegion(r) => self.put(fleet(Region, r.region.as_str().as_bytes()), &r),
             Change::RemoveRegion(r) => self.remove(fleet(Region, r.as_str().as_bytes())),
             Change::PutAgent(a) => self.put(fleet(Agent, a.id.as_bytes()), &a),
@@ -215,6 +227,12 @@ fn epoch_value(epoch: Epoch) -> Vec<u8> {
 
 fn incident_key(id: IncidentId) -> Vec<u8> {
     fleet(Table::Incident, id.as_bytes())
+}
+
+fn post_key(page: StatusPageId, number: u64) -> Vec<u8> {
+    let mut key = fleet(Table::Post, page.as_bytes());
+    key.extend(number.to_be_bytes());
+    key
 }
 
 fn pending_key(id: PendingId) -> Vec<u8> {
@@ -408,6 +426,11 @@ fn take(
         Table::Row => put!(rows, id),
         Table::Channel => put!(channels, id),
         Table::Route => put!(routes, id),
+        Table::StatusPage => put!(status_pages, id),
+        Table::Post => {
+            let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;
+            state.posts.insert((page, post.number), post);
+        }
         Table::Region => put!(regions, region),
         Table::Agent => put!(agents, id),
         Table::AgentToken => put!(agent_tokens, id),

@@ -133,11 +133,16 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
         about: "coordinator".to_owned(),
         summary: "no ping could be heard".to_owned(),
         affected: vec!["nightly".to_owned()],
-        since: miss.spell.from,
+        since: miss.downtime.from,
     };
-    let open = *system::open(&mut IncidentLog::default(), cause, NEW_LIFE, miss.spell.to);
+    let open = *system::open(
+        &mut IncidentLog::default(),
+        cause,
+        NEW_LIFE,
+        miss.downtime.to,
+    );
     let [mut over, mut by_hand] = [open.clone(), open.clone()];
-    let ended = miss.spell.to + SECOND;
+    let ended = miss.downtime.to + SECOND;
     over.end(Resolution::Recovered, ended, ended);
     by_hand.end(Resolution::Forced, ended, ended);
     for (name, incident, expected) in [
@@ -152,7 +157,7 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
             Change::PutIncident(Box::new(incident)),
         ];
         bed.stores.state.commit(changes).await.unwrap();
-        let bytes = backup::of(&bed.stores.state, "1", miss.spell.to).await;
+        let bytes = backup::of(&bed.stores.state, "1", miss.downtime.to).await;
         let file = folder.path().join("backup");
         fs::write(&file, bytes.unwrap()).unwrap();
         let into = folder.path().join(name);
@@ -162,7 +167,7 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
         let durables = opened.unwrap().state.heartbeat_durables;
         let restored = &durables[&samples::monitor_id(2)];
         assert_eq!(restored.unobserved, expected, "{name}");
-        let counted_from = expected.map_or(Some(miss.spell.to), |_| missed.anchor);
+        let counted_from = expected.map_or(Some(miss.downtime.to), |_| missed.anchor);
         assert_eq!(restored.anchor, counted_from, "{name}");
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tempfile::TempDir;
+use vigilmon_common::time::Time;
 
 use super::samples::EPOCH;
 use crate::store::{DataDir, OpenError, Opened, Plain, State, Stores, memory, open};
@@ -39,6 +40,11 @@ impl Bed {
             self.stores.close().await.unwrap();
             self.stores = opened(data).await.unwrap().stores;
         }
+    }
+
+    /// Summarises all hours that are old enough.
+    pub(super) async fn summarise(&self, now: Time) {
+        while self.stores.history.summarise(now).await.unwrap() {}
     }
 
     pub(super) async fn state(&self) -> State {

@@ -9,6 +9,9 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use vigilmon_common::heartbeat::PINGS_KEPT;
+use vigilmon_common::response_times::{HOUR, SteppedSpan};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked, UptimeLog};
 
 use super::bed::{open_folder, opened};
 use super::samples::{self, DAY_START};
@@ -89,6 +92,43 @@ async fn ping_on(history: &dyn HistoryStore) -> StoreError {
     }
 }
 
+/// What is marked in a minute: that the engine ran, and that a monitor could not be judged in every
+/// other one.
+fn marks_of(minute: u64) -> Vec<Mark> {
+    let at = |minute: u64| DAY_START + Duration::from_mins(minute);
+    let ran = Mark {
+        what: Marked::Running,
+        from: at(minute - minute % 60),
+        to: Some(at(minute + 1)),
+    };
+    let odd = minute % 2;
+    let unjudged = Mark {
+        what: Marked::Unjudged(samples::monitor_id(1)),
+        from: at(minute - 1 + odd),
+        to: (odd == 0).then(|| at(minute)),
+    };
+    vec![ran, unjudged]
+}
+
+/// The minute that was marked last.
+async fn marked(history: &dyn HistoryStore) -> u64 {
+    let marks = history.marks(Time::EPOCH).await.unwrap();
+    let ran = marks.iter().filter(|mark| mark.what == Marked::Running);
+    let last = ran.filter_map(|mark| mark.to).max();
+    last.map_or(0, |to| to.since(DAY_START).as_secs() / 60 - 1)
+}
+
+/// Marks minutes, from where it was left off.
+async fn mark_on(history: &dyn HistoryStore) -> StoreError {
+    for minute in marked(history).await + 1.. {
+        match history.mark(&marks_of(minute)).await {
+            Ok(()) => println!("acked minute {minute}"),
+            Err(error) => return error,
+        }
+    }
+    unreachable!("there are more numbers than minutes")
+}
+
 /// The child. Run by itself it passes at once.
 #[tokio::test]
 async fn the_child_commits_until_it_cannot() {
@@ -102,17 +142,19 @@ async fn the_child_commits_until_it_cannot() {
     };
     let (state, history) = (&*opened.stores.state, &*opened.stores.history);
     let revision = opened.state.revision;
-    let (first, second, third, fourth) = tokio::join!(
+    let (first, second, third, fourth, fifth) = tokio::join!(
         commit_on(state, revision + 1),
         append_on(history, 1),
         append_on(history, 2),
         ping_on(history),
+        mark_on(history),
     );
     for (error, health) in [
         (first, state.health()),
         (second, history.health()),
         (third, history.health()),
         (fourth, history.health()),
+        (fifth, history.health()),
     ] {
         assert_eq!(
             health.failure(),
@@ -128,14 +170,23 @@ async fn the_child_commits_until_it_cannot() {
     println!("refused everything");
 }
 
-fn start(mut command: Command, folder: &Path) -> (Child, BufReader<ChildStdout>) {
+fn start(command: Command, folder: &Path) -> (Child, BufReader<ChildStdout>) {
+    start_test(
+        command,
+        "the_child_commits_until_it_cannot",
+        (FOLDER, folder),
+    )
+}
+
+fn start_test(
+    mut command: Command,
+    test: &str,
+    (variable, folder): (&str, &Path),
+) -> (Child, BufReader<ChildStdout>) {
+    let test = format!("store::tests::crash::{test}");
     let mut child = command
-        .args([
-            "--exact",
-            "--nocapture",
-            "store::tests::crash::the_child_commits_until_it_cannot",
-        ])
-        .env(FOLDER, folder)
+        .args(["--exact", "--nocapture", &test])
+        .env(variable, folder)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -150,6 +201,7 @@ struct Said {
     commit: u64,
     groups: Vec<(u64, u64)>,
     ping: u64,
+    minute: u64,
     refused: Vec<String>,
 }
 
@@ -163,6 +215,7 @@ impl Said {
         match words.as_slice() {
             ["acked", "commit", n] => self.commit = number(n),
             ["acked", "ping", n] => self.ping = number(n),
+            ["acked", "minute", n] => self.minute = number(n),
             ["acked", "group", no, kind] => self.groups.push((number(no), number(kind))),
             _ => {}
         }
@@ -197,7 +250,20 @@ impl Said {
             assert_eq!(chunk.results, group_of(*kind), "group {no}");
         }
         self.check_pings(&**history).await;
+        self.check_marks(&**history).await;
         opened.stores.close().await.unwrap();
+    }
+
+    async fn check_marks(&self, history: &dyn HistoryStore) {
+        let last = marked(history).await;
+        assert!(last >= self.minute, "{last} < {}", self.minute);
+        let mut wanted = UptimeLog::default();
+        let all = (1..=last).flat_map(marks_of);
+        all.for_each(|mark| wanted.take(&mark));
+        let mut found = UptimeLog::default();
+        let marks = history.marks(Time::EPOCH).await.unwrap();
+        marks.iter().for_each(|mark| found.take(mark));
+        assert_eq!(found, wanted, "up to minute {last}");
     }
 
     async fn check_pings(&self, history: &dyn HistoryStore) {
@@ -243,7 +309,8 @@ async fn a_killed_process_leaves_a_prefix_with_all_that_was_acknowledged() {
         lines.for_each(|line| said.hear(&line));
         said.check(folder.path()).await;
     }
-    assert!(said.commit > 0 && said.ping > 0 && !said.groups.is_empty());
+    assert!(said.commit > 0 && said.ping > 0 && said.minute > 0);
+    assert!(!said.groups.is_empty());
 }
 
 #[tokio::test]
@@ -267,8 +334,8 @@ async fn a_full_disk_refuses_clearly_and_loses_nothing() {
     assert!(limited.unwrap().success());
     lines.for_each(|line| said.hear(&line));
     assert!(child.wait().unwrap().success());
-    assert_eq!(said.refused.len(), 5, "{:?}", said.refused);
-    for refused in &said.refused[..4] {
+    assert_eq!(said.refused.len(), 6, "{:?}", said.refused);
+    for refused in &said.refused[..5] {
         let folder = folder.path().canonicalize().unwrap();
         assert!(refused.contains(folder.to_str().unwrap()), "{refused}");
         assert!(refused.contains("free or repair the disk"), "{refused}");
@@ -297,4 +364,82 @@ fn a_disk_that_is_full_from_the_start_is_said_to_be_no_damage() {
     runtime.block_on(async {
         opened(&data).await.unwrap().stores.close().await.unwrap();
     });
+}
+
+/// Names the folder of the child that summarises.
+const SUMMARISED: &str = "VIGILMON_TEST_SUMMARISED_FOLDER";
+/// More than one step takes.
+const MONITORS: u64 = 1200;
+/// Hours that results keep coming for.
+const HOURS: u32 = 3;
+
+/// A result of each monitor for one of the hours, and one of those that came before.
+fn late_group(n: u64) -> Vec<RegionResult> {
+    let at = |n: u64| {
+        let hour = u32::try_from(n).unwrap() % HOURS;
+        DAY_START + HOUR * hour + Duration::from_secs(n)
+    };
+    let results = (0..MONITORS).map(|monitor| {
+        let again = monitor.is_multiple_of(7) && n > 0;
+        let mut one = samples::up(monitor, n % 2, at(if again { n - 1 } else { n }));
+        one.result.took = Duration::from_millis(n + monitor);
+        one
+    });
+    results.collect()
+}
+
+/// The child. Run by itself it passes at once.
+#[tokio::test]
+async fn the_child_summarises_until_it_is_killed() {
+    let Some(folder) = std::env::var_os(SUMMARISED) else {
+        return;
+    };
+    let data = DataDir::open(Path::new(&folder)).unwrap();
+    let history = opened(&data).await.unwrap().stores.history;
+    for n in history.last().0.. {
+        let no = history.append(&late_group(n)).await.unwrap();
+        // At first the hours are young, later what comes is late.
+        let young = DAY_START + HOUR * HOURS + Duration::from_mins(11);
+        let now = if n < 3 { young } else { young + HOUR };
+        history.seal(no, now).await.unwrap();
+        println!("sealed {n}");
+        while history.summarise(now).await.unwrap() {
+            println!("took a step");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_process_killed_while_it_summarises_leaves_summaries_of_all_results() {
+    let folder = tempfile::tempdir().unwrap();
+    for round in 1..=6 {
+        let exe = Command::new(std::env::current_exe().unwrap());
+        let test = "the_child_summarises_until_it_is_killed";
+        let (mut child, output) = start_test(exe, test, (SUMMARISED, folder.path()));
+        let steps = output.lines().map(Result::unwrap);
+        let steps = steps.filter(|line| line == "took a step" || line.starts_with("sealed"));
+        assert_eq!(steps.take(round * 3 + 1).count(), round * 3 + 1);
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+    let (_data, opened) = open_folder(folder.path()).await;
+    let history = opened.unwrap().stores.history;
+    let now = DAY_START + HOUR * 24;
+    history.seal(history.last(), now).await.unwrap();
+    while history.summarise(now).await.unwrap() {}
+    for monitor in 0..MONITORS {
+        let read = |results_from| {
+            let span = SteppedSpan {
+                from: DAY_START,
+                to: now,
+                step: HOUR,
+                results_from,
+            };
+            history.response_times(samples::monitor_id(monitor), span)
+        };
+        let summaries = read(Time::FAR_FUTURE).await.unwrap();
+        assert!(!summaries.is_empty());
+        assert_eq!(summaries, read(DAY_START).await.unwrap(), "{monitor}");
+    }
+    history.close().await.unwrap();
 }

@@ -39,6 +39,7 @@ async fn a_month_of_results_leaves_the_state_as_small_as_before() {
         }
         bed.stores.settle().await.unwrap();
         history.seal(no, day + DAY + DAY).await.unwrap();
+        bed.summarise(day + DAY + DAY).await;
         history.drop_before(day - DAY * 6).await.unwrap();
     }
     let size = state.size().await.unwrap();

@@ -9,5 +9,5 @@ mod folder;
 mod growth;
 mod parts;
 mod records;
-mod samples;
+pub(super) mod samples;
 mod secrets;

@@ -1,5 +1,6 @@
 //! Records survive their bytes, whatever is in them; foreign bytes are an error.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -10,11 +11,12 @@ use vigilmon_common::name::composed;
 use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_common::response_times::{HOUR, Points, summarise};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
 
 use super::samples;
-use crate::store::record::{self, Stored, pings, results};
+use crate::store::record::{self, Stored, pings, results, summaries};
 use crate::store::{
     AgentRecord, AuditEntry, CommitNo, DeliveryRecord, HistoryRecord, PendingId, PingKeyRecord,
     RegionRecord, RegionResult,
@@ -109,6 +111,7 @@ prop_compose! {
                 outcome,
                 phases: Phases { dns, connect, tls, first_byte, transfer },
                 observation: observation.map(Box::new),
+                certificate: None,
             },
         }
     }
@@ -133,11 +136,22 @@ proptest! {
     }
 
     #[test]
+    fn summaries_survive_their_bytes(all in prop::collection::vec(any_result(), 0..40)) {
+        let mut points = Points::new();
+        summarise(all.iter().map(RegionResult::timing).collect(), HOUR, &mut points);
+        let regions: BTreeMap<_, _> = points.into_iter().map(|((region, _), s)| (region, s)).collect();
+        let bytes = summaries::encode(regions.iter());
+        let read = summaries::decode(&bytes).unwrap();
+        prop_assert_eq!(read, regions.into_iter().collect::<Vec<_>>());
+    }
+
+    #[test]
     fn foreign_bytes_are_an_error_or_a_record_but_never_a_panic(
         bytes in prop::collection::vec(any::<u8>(), 0..200),
         flips in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
         let _ = results::decode(&bytes);
+        let _ = summaries::decode(&bytes);
         let _ = record::decode::<HistoryRecord>(&bytes);
         let _ = record::decode::<Heartbeat>(&bytes);
         let _ = record::decode::<PingKeyRecord>(&bytes);

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use vigilmon_common::decide::{Durable, Said, Status};
 use vigilmon_common::heartbeat::{
-    self, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method, OpenRun, Ping, PingToken, Signal,
-    Spell, Unobserved,
+    self, Downtime, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method, OpenRun, Ping,
+    PingToken, Signal, Unobserved,
 };
-use vigilmon_common::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, TokenId};
+use vigilmon_common::id::{
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, StatusPageId, TokenId, WarningId,
+};
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, IncidentLog, IncidentStatus, MonitorFacts, NotifiedChannel,
     RegionEvidence, Resolution, Scope, Standing, Subject, Transition, TransitionKind,
@@ -20,7 +22,11 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
+use vigilmon_common::status_page::{
+    Accent, Language, Logo, PageEntry, Post, PostStatus, Slug, StatusPage,
+};
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::{DegradedWarning, Warned};
 
 use crate::store::{
     AgentRecord, AgentTokenRecord, ApiTokenRecord, AssignmentSpan, AuditEntry, CommitNo,
@@ -29,7 +35,7 @@ use crate::store::{
 };
 
 /// 2026-03-01 00:00 UTC.
-pub(super) const DAY_START: Time = Time::from_secs(1_772_323_200);
+pub(in crate::store) const DAY_START: Time = Time::from_secs(1_772_323_200);
 
 pub(super) const EPOCH: Epoch = Epoch::from_bytes([7; 16]);
 
@@ -40,7 +46,7 @@ fn bytes(n: u64) -> [u8; 16] {
     bytes
 }
 
-pub(super) fn monitor_id(n: u64) -> MonitorId {
+pub(in crate::store) fn monitor_id(n: u64) -> MonitorId {
     MonitorId::from_bytes(bytes(n))
 }
 
@@ -118,6 +124,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         by: Some("ops".to_owned()),
         note: "x".repeat(size),
         scope: Scope::Global,
+        since: Some(DAY_START),
         evidence: Some(Evidence {
             rule: "2 of 3 regions see it down".to_owned(),
             policy: "majority".to_owned(),
@@ -176,6 +183,16 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
             status: Status::Degraded,
             since: DAY_START,
         }),
+        warned: Warned {
+            degraded: Some(DegradedWarning {
+                id: WarningId::from_bytes([4; 16]),
+                seq: 2,
+                since: DAY_START,
+                severity: Severity::Warning,
+                told: vec![channel_id(1), channel_id(2)],
+            }),
+            certificates: vec![(DAY_START, Duration::from_secs(86_400 * n))],
+        },
     }
 }
 
@@ -212,7 +229,7 @@ pub(super) fn heartbeat(n: u64) -> Heartbeat {
 }
 
 pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Durable {
-    let spell = Spell {
+    let downtime = Downtime {
         from: DAY_START,
         to: DAY_START + Duration::from_mins(n),
         stepped: Duration::ZERO,
@@ -234,16 +251,16 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
         since: Some(DAY_START + Duration::from_secs(2)),
         anchor: Some(DAY_START + Duration::from_secs(3)),
         moved: Duration::from_millis(4567),
-        spell: Some(spell),
+        downtime: Some(downtime),
         unobserved: Some(Unobserved {
             due: DAY_START + Duration::from_secs(4),
-            spell,
+            downtime,
         }),
         runs: vec![
             OpenRun {
                 rid: Some("run-1".into()),
                 n: 998,
-                unheard: true,
+                end_may_be_lost: true,
                 told: true,
                 started: DAY_START,
                 spared: Duration::from_millis(31_000),
@@ -252,7 +269,7 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
             OpenRun {
                 rid: None,
                 n: 1000,
-                unheard: false,
+                end_may_be_lost: false,
                 told: false,
                 started: DAY_START + Duration::from_secs(5),
                 spared: Duration::ZERO,
@@ -321,7 +338,10 @@ pub(super) fn row(n: u64) -> Row {
     Row {
         id: n,
         key: format!("key-{n}"),
-        subject: RowSubject::Incident(incident_id(n)),
+        subject: match n % 5 {
+            4 => RowSubject::Warning(WarningId::from_bytes([4; 16])),
+            _ => RowSubject::Incident(incident_id(n)),
+        },
         seq: 2,
         channel: channel_id(n),
         purpose: match n % 3 {
@@ -382,6 +402,35 @@ pub(super) fn route(n: u64) -> Route {
     }
 }
 
+pub(super) fn status_page(n: u64) -> StatusPage {
+    StatusPage {
+        id: StatusPageId::from_bytes(bytes(n)),
+        slug: Slug::parse("acme").unwrap(),
+        title: "Acme".to_owned(),
+        entries: vec![PageEntry {
+            watched: monitor_id(n),
+            group: "Core".to_owned(),
+            name: "Public API".to_owned(),
+        }],
+        logo: Some(Logo::of(b"<svg xmlns='http://www.w3.org/2000/svg'/>").unwrap()),
+        accent: Some(Accent::parse("#003366").unwrap()),
+        language: Language::German,
+        host: Some("status.example.com".to_owned()),
+        posted: 7,
+        created_at: DAY_START,
+        version: 3,
+    }
+}
+
+pub(super) fn post(number: u64) -> Post {
+    Post {
+        number,
+        at: DAY_START,
+        status: PostStatus::Monitoring,
+        text: "Mended.\nWe watch it.".to_owned(),
+    }
+}
+
 pub(super) fn region_record(n: u64) -> RegionRecord {
     RegionRecord {
         region: region(n),
@@ -432,7 +481,7 @@ pub(super) fn api_token(n: u64) -> ApiTokenRecord {
 }
 
 /// A plain Up of a monitor in a slot.
-pub(super) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
+pub(in crate::store) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
     RegionResult {
         region: region(agent),
         result: CheckResult {
@@ -450,6 +499,7 @@ pub(super) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
                 ..Phases::default()
             },
             observation: None,
+            certificate: None,
         },
     }
 }

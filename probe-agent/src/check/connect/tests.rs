@@ -25,14 +25,14 @@ fn closed_port() -> (TcpSocket, SocketAddr) {
 async fn the_next_address_is_tried_at_once_when_one_fails() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (_taken, closed) = closed_port();
-    let (_, address) = race(closed, [local(&listener)].into()).await.unwrap();
+    let (_, address) = race(closed, [local(&listener)].into(), open).await.unwrap();
     assert_eq!(address, local(&listener));
 }
 
 #[tokio::test]
 async fn when_every_address_fails_the_first_failure_tells() {
     let ((_taken, first), (_also, second)) = (closed_port(), closed_port());
-    let failure = race(first, [second].into()).await.unwrap_err();
+    let failure = race(first, [second].into(), open).await.unwrap_err();
     let text = format!("{first} refused the connection");
     assert_eq!(failure, Failure::down(ReasonCode::TcpRefused, text));
 }

@@ -10,7 +10,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -150,6 +150,8 @@ pub(super) struct Names {
     versions: [Version; 2],
     /// In the order of the file; empty where it names none.
     servers: Vec<TokioResolver>,
+    /// Where they are.
+    pub(super) addresses: Vec<SocketAddr>,
     next_server: Duration,
     search: Vec<Name>,
     /// A name with fewer dots is looked for in the search list first.
@@ -167,6 +169,7 @@ impl Names {
         let text = content(&source.resolv_conf).unwrap_or_default();
         let (conf, _) = ResolvConf::parse_with_errors(&text);
         let ips = conf.nameservers.iter().take(SERVERS_MAX).map(IpAddr::from);
+        let addresses = ips.clone().map(|ip| SocketAddr::new(ip, source.port));
         let servers: Vec<TokioResolver> = ips
             .filter_map(|ip| {
                 let built = server(ip, source, conf.edns0);
@@ -192,6 +195,7 @@ impl Names {
         Self {
             versions,
             servers,
+            addresses: addresses.collect(),
             next_server: source.next_server,
             search,
             ndots: usize::try_from(conf.ndots).unwrap_or(usize::MAX),

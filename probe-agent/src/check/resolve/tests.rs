@@ -60,7 +60,7 @@ fn serve(socket: UdpSocket, say: impl Fn(&str, u16) -> Says + Send + 'static) {
     });
 }
 
-fn resolver_of(address: SocketAddr, question: Duration) -> Resolver {
+pub(in crate::check) fn resolver_of(address: SocketAddr, question: Duration) -> Resolver {
     let folder = tempfile::tempdir().unwrap();
     let conf = format!("nameserver {}\n", address.ip());
     let source = Source {

@@ -45,7 +45,7 @@ async fn a_self_signed_certificate_is_untrusted_unless_it_is_in_the_trust_store(
     );
     let hint = checked.observation.unwrap().hint;
     assert!(
-        hint.contains("--insecure") && hint.contains("trusted certificates"),
+        hint.contains("--insecure") && hint.contains("--tls-ca"),
         "{hint}"
     );
     let checked = check_tls(address, &own, HttpDraft::default()).await;

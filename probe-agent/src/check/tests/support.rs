@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::{HttpDraft, Known, MonitorDraft};
+use vigilmon_common::monitor::{HttpDraft, KindDraft, Known, MonitorDraft};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_common::schedule::CheckSpec;
@@ -85,15 +85,17 @@ pub(in crate::check) fn ok(body: &str) -> Vec<u8> {
 
 /// What is checked: `http` with this URL.
 pub(in crate::check) fn spec(url: &str, http: HttpDraft) -> CheckSpec {
+    spec_of(HttpDraft {
+        url: Some(url.to_owned()),
+        ..http
+    })
+}
+
+/// What is checked, of any kind.
+pub(in crate::check) fn spec_of(kind: impl Into<KindDraft>) -> CheckSpec {
     let draft = MonitorDraft {
         name: Some("api".into()),
-        kind: Some(
-            HttpDraft {
-                url: Some(url.to_owned()),
-                ..http
-            }
-            .into(),
-        ),
+        kind: Some(kind.into()),
         regions: Some(vec!["us-east".into()]),
         ..MonitorDraft::default()
     };

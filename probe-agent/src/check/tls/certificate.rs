@@ -4,6 +4,7 @@
 //! trusts what it reads.
 
 use rustls_pki_types::{CertificateDer, UnixTime};
+use vigilmon_common::certificate::Validity;
 use vigilmon_common::time::Time;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::public_key::PublicKey;
@@ -16,14 +17,17 @@ const NAME_MAX: usize = 60;
 
 /// The end of a certificate's validity; `None` for one that cannot be read.
 pub(in crate::check) fn not_after(certificate: &CertificateDer<'_>) -> Option<Time> {
-    validity(certificate).map(|(_, end)| end)
+    validity(certificate).map(|validity| validity.not_after)
 }
 
 /// From when to when a certificate is valid; `None` for one that cannot be read.
-pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<(Time, Time)> {
+pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<Validity> {
     let validity = read(certificate)?.validity().clone();
     let time = |at: x509_parser::time::ASN1Time| Time::from_secs(at.timestamp());
-    Some((time(validity.not_before), time(validity.not_after)))
+    Some(Validity {
+        not_before: time(validity.not_before),
+        not_after: time(validity.not_after),
+    })
 }
 
 /// A time of the TLS library.

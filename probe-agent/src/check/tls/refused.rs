@@ -7,6 +7,7 @@ use std::io;
 
 use rustls::{AlertDescription, CertificateError, PeerIncompatible};
 use rustls_pki_types::CertificateDer;
+use vigilmon_common::certificate::Validity;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use x509_parser::certificate::X509Certificate;
@@ -20,6 +21,10 @@ const TAKE_ANY: &str = "--insecure takes the certificate as it is";
 /// What a server must speak.
 const MODERN: &str = "let the server speak TLS 1.2 or 1.3, with ECDHE and AES-GCM or ChaCha20";
 
+/// What to do about a server that may speak TLS only after a word without it.
+const PLAIN_FIRST: &str = "if this port begins without TLS (STARTTLS), watch the server's port for TLS, such as 465 or \
+                           993";
+
 /// The outcome of a handshake that failed. `sent` are the certificates of the server.
 pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>]) -> Failure {
     let inner = error
@@ -27,7 +32,7 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
     let Some(inner) = inner else {
         if error.kind() == io::ErrorKind::UnexpectedEof {
-            return handshake("connection closed in the TLS handshake");
+            return handshake("connection closed in the TLS handshake").with_hint(PLAIN_FIRST);
         }
         return failure::broken(error, "in the TLS handshake");
     };
@@ -36,7 +41,9 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
     }
     match inner {
         rustls::Error::InvalidCertificate(error) => certificate(error, host, sent),
-        rustls::Error::InvalidMessage(_) => handshake("the answer is not TLS"),
+        rustls::Error::InvalidMessage(_) => {
+            handshake("the answer is not TLS").with_hint(PLAIN_FIRST)
+        }
         // After its certificate came, ciphers are settled: what is missing is ours.
         rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) if !sent.is_empty() => {
             no_client_certificate()
@@ -63,19 +70,32 @@ pub(in crate::check) fn wants_certificate(error: &io::Error) -> Option<Failure> 
     let rustls::Error::AlertReceived(alert) = inner else {
         return None;
     };
-    let is_about_us = matches!(
-        alert,
+    match alert {
         AlertDescription::CertificateRequired
-            | AlertDescription::BadCertificate
-            | AlertDescription::UnknownCA
-            | AlertDescription::AccessDenied
-    );
-    is_about_us.then(no_client_certificate)
+        | AlertDescription::BadCertificate
+        | AlertDescription::CertificateUnknown
+        | AlertDescription::UnsupportedCertificate
+        | AlertDescription::UnknownCA
+        | AlertDescription::AccessDenied => Some(no_client_certificate()),
+        AlertDescription::CertificateExpired => Some(refused_client("has expired")),
+        AlertDescription::CertificateRevoked => Some(refused_client("was revoked")),
+        _ => None,
+    }
 }
 
 fn no_client_certificate() -> Failure {
-    handshake("the server wants a certificate of its clients, and a check has none")
-        .with_hint("watch a port of it that wants none, such as one for health checks")
+    handshake("the server wants a certificate of its clients that it trusts").with_hint(
+        "give the check one of an authority that the server knows, by --client-cert and \
+         --client-key, or watch a port that wants none",
+    )
+}
+
+/// The server took a look at the certificate of the check.
+fn refused_client(why: &str) -> Failure {
+    handshake(format!(
+        "the server refuses the check's own certificate: it {why}"
+    ))
+    .with_hint("give a new one by --client-cert and --client-key")
 }
 
 fn handshake(text: impl Into<String>) -> Failure {
@@ -116,11 +136,11 @@ fn certificate(error: &CertificateError, host: &str, sent: &[CertificateDer<'_>]
     let leaf = sent.first();
     let valid = leaf.and_then(validity);
     match error {
-        CertificateError::Expired => expired(valid.map(|(_, end)| end), valid),
+        CertificateError::Expired => expired(valid.map(|valid| valid.not_after), valid),
         CertificateError::ExpiredContext { not_after, .. } => {
             expired(Some(time(*not_after)), valid)
         }
-        CertificateError::NotValidYet => early(valid.map(|(begin, _)| begin)),
+        CertificateError::NotValidYet => early(valid.map(|valid| valid.not_before)),
         CertificateError::NotValidYetContext { not_before, .. } => early(Some(time(*not_before))),
         CertificateError::NotValidForNameContext { presented, .. } => {
             let names = presented.iter().take(3).map(|name| plain_name(name));
@@ -144,9 +164,9 @@ fn certificate(error: &CertificateError, host: &str, sent: &[CertificateDer<'_>]
     }
 }
 
-fn expired(at: Option<Time>, own: Option<(Time, Time)>) -> Failure {
+fn expired(at: Option<Time>, own: Option<Validity>) -> Failure {
     let on = at.map(|at| format!(" on {}", day(at))).unwrap_or_default();
-    let is_own = at.is_none() || at == own.map(|(_, end)| end);
+    let is_own = at.is_none() || at == own.map(|own| own.not_after);
     let text = match is_own {
         true => format!("certificate expired{on}"),
         false => format!("the certificate of an authority that the server sends expired{on}"),
@@ -179,8 +199,7 @@ fn untrusted(
     }
     if leaf.issuer() == leaf.subject() {
         let text = "certificate is self-signed: no authority vouches for it";
-        let hint = "add it to the trusted certificates of the agent's system and restart the agent";
-        return untrusted(text.to_owned(), hint);
+        return untrusted(text.to_owned(), "trust it with --tls-ca FILE");
     }
     match error {
         CertificateError::UnknownIssuer => {}
@@ -211,9 +230,7 @@ fn untrusted(
         Issuer::Sent(root) => {
             let text =
                 format!("certificate is of no trusted authority: the agent does not know {root}");
-            let hint = "add that authority to the trusted certificates of the agent's system and \
-                        restart the agent";
-            untrusted(text, hint)
+            untrusted(text, "trust that authority with --tls-ca FILE")
         }
         Issuer::Missing(name) => {
             let text = format!(
@@ -221,7 +238,7 @@ fn untrusted(
                  intermediate certificate of {name}"
             );
             let hint = "give the server the whole chain (often fullchain.pem), or trust that \
-                        authority on the agent's system if it is your own";
+                        authority with --tls-ca FILE if it is your own";
             untrusted(text, hint)
         }
     }

@@ -1,6 +1,7 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
+use vigilmon_common::monitor::Kind;
 use vigilmon_common::monitor::draft::{HttpDraft, INTERVAL_DEFAULT, Known};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
@@ -100,6 +101,85 @@ fn what_is_answered_shows_no_secret_and_may_be_sent_back() {
     assert_eq!(answer.target, "https://example.com/a?key=…");
     assert_eq!(edited(&answer, &[]), Ok(stored()));
     assert_eq!(edited(&answer, &["name", "spec"]), Ok(stored()));
+}
+
+fn of_kind(kind: v1::check_kind::Kind, more: v1::CheckKind) -> v1::Monitor {
+    let check = v1::CheckKind {
+        kind: Some(kind),
+        ..more
+    };
+    v1::Monitor {
+        name: "db".to_owned(),
+        spec: Some(v1::MonitorSpec {
+            kind: Some(v1::monitor_spec::Kind::Check(check)),
+            ..v1::MonitorSpec::default()
+        }),
+        ..v1::Monitor::default()
+    }
+}
+
+#[test]
+fn younger_kinds_come_back_as_they_are_stored_with_the_options_that_they_share() {
+    use v1::check_kind::Kind;
+    let address = || "db.example:5432".to_owned();
+    let tcp = Kind::Tcp(v1::TcpCheck {
+        address: address(),
+        over_tls: true,
+        send: "PING\r\n\\x00".to_owned(),
+        expect: "+PONG".to_owned(),
+    });
+    let tls = Kind::Tls(v1::TlsCheck { address: address() });
+    let grpc = Kind::Grpc(v1::GrpcCheck {
+        address: address(),
+        service: "shop.v1.Cart".to_owned(),
+        over_tls: true,
+    });
+    for kind in [tcp, tls, grpc] {
+        let options = v1::CheckKind {
+            ip: v1::IpVersion::IpVersion4.into(),
+            max_latency: Some(duration(Duration::from_secs(2))),
+            degraded_latency: vec![duration(Duration::from_secs(1))],
+            insecure: true,
+            connect_to: "192.0.2.1:8443".to_owned(),
+            ..v1::CheckKind::default()
+        };
+        let given = of_kind(kind, options);
+        let spec = check(&draft_from_wire("db", given.spec.as_ref().unwrap()).unwrap());
+        assert_eq!(kept(&spec).as_ref(), Ok(&spec));
+        let answer = answered(spec.clone());
+        assert_eq!(answer.kind, spec.kind.as_str());
+        assert_eq!(edit(&spec, &answer, &[]), Ok(spec));
+    }
+}
+
+#[test]
+fn a_mask_names_an_option_and_a_field_of_a_younger_kind() {
+    let tcp = |address: &str, expect: &str| {
+        v1::check_kind::Kind::Tcp(v1::TcpCheck {
+            address: address.to_owned(),
+            expect: expect.to_owned(),
+            ..v1::TcpCheck::default()
+        })
+    };
+    let slow = v1::CheckKind {
+        max_latency: Some(duration(Duration::from_secs(2))),
+        ..v1::CheckKind::default()
+    };
+    let stored = of_kind(tcp("db.example:5432", ""), v1::CheckKind::default());
+    let stored = check(&draft_from_wire("db", stored.spec.as_ref().unwrap()).unwrap());
+    let given = of_kind(tcp("ignored:1", "ok"), slow);
+    let mask = ["spec.check.max_latency", "spec.check.tcp.expect"];
+    let after = edit(&stored, &given, &mask).unwrap();
+    let Kind::Tcp(after) = after.kind else {
+        panic!("{after:?}");
+    };
+    assert_eq!(after.address.to_string(), "db.example:5432");
+    assert_eq!(after.expect.unwrap().as_bytes(), b"ok");
+    assert_eq!(after.options.max_latency, Some(Duration::from_secs(2)));
+
+    // Another kind takes the place of the one before.
+    let other = edited(&given, &["spec.check.tcp.address"]).unwrap();
+    assert_eq!(other.kind.target(), "ignored:1");
 }
 
 #[test]
@@ -254,6 +334,7 @@ fn a_view_keeps_its_words() {
             reason: None,
             because: "its agent is gone".to_owned(),
         }],
+        certificate_expires_at: Some(Time::from_secs(7)),
     };
     let wire = state_to_wire(MonitorId::from_bytes([1; 16]), &stored(), &view);
     assert_eq!(wire.status(), v1::MonitorStatus::Down);
@@ -348,6 +429,24 @@ fn an_edit_takes_away_by_what_is_empty() {
     let mask = mask.map(|field| format!("spec.http.{field}"));
     let mask: Vec<&str> = mask.iter().map(String::as_str).collect();
     let after = edit(&check(&draft(rich)), &v1::Monitor::default(), &mask).unwrap();
+    assert_eq!(after, check(&draft(HttpDraft::default())));
+}
+
+#[test]
+fn an_edit_to_an_empty_user_and_password_takes_them_away() {
+    let with_basic = HttpDraft {
+        basic: Some("me:secret".into()),
+        ..HttpDraft::default()
+    };
+    let mut spec = http("");
+    if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
+        http.basic = Some(v1::BasicAuth::default());
+    }
+    let wire = v1::Monitor {
+        spec: Some(spec),
+        ..v1::Monitor::default()
+    };
+    let after = edit(&check(&draft(with_basic)), &wire, &["spec.http.basic"]).unwrap();
     assert_eq!(after, check(&draft(HttpDraft::default())));
 }
 

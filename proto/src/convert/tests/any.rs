@@ -7,11 +7,12 @@ pub(super) use coordinator::coordinator_message;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
+use vigilmon_common::certificate::Validity;
 use vigilmon_common::id::{BootId, Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
-use vigilmon_common::monitor::Meaning;
 use vigilmon_common::monitor::draft::HttpDraft;
 use vigilmon_common::monitor::http::HttpSpec;
+use vigilmon_common::monitor::{Meaning, OwnCertificatesDraft};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
@@ -109,10 +110,11 @@ fn result() -> impl Strategy<Value = CheckResult> {
         spans,
         outcome(),
         phases(),
-        option::of(observation()),
+        (option::of(observation()), option::of(certificate())),
     )
         .prop_map(
             |(monitor, run, meaning, started, (took, lateness), outcome, phases, seen)| {
+                let (seen, certificate) = seen;
                 CheckResult {
                     monitor,
                     agent: AGENT,
@@ -124,9 +126,21 @@ fn result() -> impl Strategy<Value = CheckResult> {
                     outcome,
                     phases,
                     observation: seen.map(Box::new),
+                    certificate,
                 }
             },
         )
+}
+
+fn certificate() -> impl Strategy<Value = Validity> {
+    (past(), 0..1_000_u32).prop_map(|(from, days)| {
+        let not_before = from.floor(Duration::from_secs(1));
+        let not_after = not_before + Duration::from_secs(86_400) * days;
+        Validity {
+            not_after,
+            not_before,
+        }
+    })
 }
 
 fn entry() -> impl Strategy<Value = SummaryEntry> {
@@ -219,6 +233,9 @@ pub(super) fn http() -> impl Strategy<Value = HttpSpec> {
                 bearer: None,
                 ip: Some(ip.to_owned()),
                 connect_to: Some(connect_to.to_owned()),
+                // None, the default, or thresholds.
+                cert_warn: redirects.map(|n| vec![Duration::from_secs(3_600) * n]),
+                own: OwnCertificatesDraft::default(),
             };
             draft.check(None).expect("a good draft")
         },

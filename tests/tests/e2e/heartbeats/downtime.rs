@@ -1,5 +1,5 @@
-//! What the coordinator could not hear, since it was down itself, is not held against a job; what
-//! it could is.
+//! A ping that may be missing through the coordinator's own downtime is not held against a job; any
+//! other is.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use super::{Ward, pass, ping, time};
 use crate::backups::restore;
 use crate::scene::{ALERT_WITHIN, HOOK, SOON};
 
-/// Shorter spells move deadlines, longer ones make a miss unobserved.
+/// Shorter downtimes move deadlines, longer ones make a miss unobserved.
 const SHORT: Duration = Duration::from_secs(30);
 /// An alive mark is stored at least this often.
 const MARK: Duration = Duration::from_secs(5);
@@ -167,7 +167,7 @@ fn while_its_process_stands_still_nothing_is_missed() {
 }
 
 #[test]
-fn a_ping_that_knocks_while_the_process_stands_still_for_a_moment_is_no_miss() {
+fn a_ping_that_waits_while_the_process_stands_still_for_a_moment_is_no_miss() {
     let mut ward = Ward::start();
     let every = Duration::from_secs(2);
     let url = ward.add("job", &["--every", "2s"]);
@@ -178,16 +178,16 @@ fn a_ping_that_knocks_while_the_process_stands_still_for_a_moment_is_no_miss() {
         pass(pinged, every - stall / 2);
         ward.up.process().signal(Signal::STOP);
         let stopped = Instant::now();
-        let knocks = std::thread::spawn({
+        let waits = std::thread::spawn({
             let url = url.clone();
             move || ping(&url)
         });
         pass(stopped, stall);
         ward.up.process().signal(Signal::CONT);
-        knocks.join().expect("it was answered");
+        waits.join().expect("it was answered");
     }
-    assert_eq!(ward.told("job"), [""; 0], "it knocked in time");
-    // Who does not knock is missed all the same.
+    assert_eq!(ward.told("job"), [""; 0], "it came in time");
+    // One that does not come is missed all the same.
     ward.up.process().signal(Signal::STOP);
     pass(Instant::now(), every);
     ward.up.process().signal(Signal::CONT);

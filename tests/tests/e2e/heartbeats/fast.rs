@@ -30,6 +30,10 @@ fn pings_beyond_a_hundred_a_second_share_rows_and_all_are_there_after_a_kill() {
     let begun = Instant::now();
     let crowd = Crowd::start(&urls, Duration::ZERO);
     wait::until_true("many are answered", SOON, || crowd.answered() >= ENOUGH);
+    wait::until_a_command_says("the newest rows are shared", SOON, || {
+        let rows = pings(&ward.show("busy"));
+        rows.iter().any(|row| row["count"].as_u64() > Some(1))
+    });
     let _quiet = crowd.pause();
     let answered = u64::try_from(crowd.answered()).unwrap();
     // The first and the last second may be parts.
@@ -44,8 +48,6 @@ fn pings_beyond_a_hundred_a_second_share_rows_and_all_are_there_after_a_kill() {
     assert_eq!(counted("accepted") + counted("thinned"), answered);
     assert!(counted("accepted") <= bound);
     assert!(counted("thinned") > 0, "they came fast enough");
-    let shared = rows.iter().filter(|row| row["count"].as_u64() > Some(1));
-    assert!(shared.count() > 0, "{rows:#?}");
 
     ward.up.process().kill();
     ward.up.start_again(&Options::coordinator());

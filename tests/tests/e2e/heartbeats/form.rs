@@ -1,48 +1,9 @@
 //! The form of a heartbeat as browsers without scripts send it: added, edited, too late, refused.
 
-use http::{HeaderMap, HeaderValue, Method, header};
-use vigilmon_tests::background::{Answer, ask, post};
+use vigilmon_tests::background::Answer;
 
 use super::Ward;
-
-/// Somebody who signed in.
-struct Visit<'a> {
-    ward: &'a Ward,
-    cookie: String,
-}
-
-impl<'a> Visit<'a> {
-    fn begin(ward: &'a Ward, role: &str) -> Self {
-        let add = ["token", "add", "--role", role, "--label", role];
-        let token = ward.cli.ok(&add);
-        let visit = Self {
-            ward,
-            cookie: String::new(),
-        };
-        let answer = visit.send("/sign-in", &[("token", token.trim())]);
-        let cookie = answer.headers["set-cookie"].to_str().unwrap();
-        let cookie = cookie.split(';').next().unwrap().to_owned();
-        Self { cookie, ..visit }
-    }
-
-    fn look(&self, path: &str) -> Answer {
-        let cookie = ("cookie", self.cookie.as_str());
-        ask(Method::GET, &self.ward.up.url(path), &[cookie]).unwrap()
-    }
-
-    fn send(&self, path: &str, fields: &[(&str, &str)]) -> Answer {
-        let mut headers = HeaderMap::new();
-        let form = HeaderValue::from_static("application/x-www-form-urlencoded");
-        headers.insert(header::CONTENT_TYPE, form);
-        headers.insert(header::ORIGIN, self.ward.up.url("").parse().unwrap());
-        if !self.cookie.is_empty() {
-            headers.insert(header::COOKIE, self.cookie.parse().unwrap());
-        }
-        let encoded = reqwest::Url::parse_with_params("http://form/", fields).unwrap();
-        let body = encoded.query().unwrap_or_default().as_bytes();
-        post(&self.ward.up.url(path), &headers, body).unwrap()
-    }
-}
+use crate::visit::Visit;
 
 /// What the form of a heartbeat would send as it is filled now, with `typed` in place of the same.
 fn filled<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
@@ -78,7 +39,7 @@ fn all_of_a_heartbeat_is_edited_without_scripts_and_the_audit_log_says_by_whom()
     let page = ward.show("job")["id"].as_str().unwrap().to_owned();
     let page = format!("/heartbeats/{page}");
     let form = format!("{page}/edit");
-    let editor = Visit::begin(&ward, "editor");
+    let editor = Visit::begin(&ward.up, "editor");
     assert!(
         editor
             .look(&page)
@@ -160,7 +121,7 @@ fn a_refused_edit_keeps_what_was_typed_and_says_all_that_is_wrong() {
     let ward = Ward::start();
     ward.add("job", &["--every", "25h"]);
     ward.add("other", &["--every", "1h"]);
-    let editor = Visit::begin(&ward, "editor");
+    let editor = Visit::begin(&ward.up, "editor");
     let form = "/heartbeats/job/edit";
     let shown = editor.look(form);
     let version = value(&shown, "version");
@@ -190,14 +151,11 @@ fn a_refused_edit_keeps_what_was_typed_and_says_all_that_is_wrong() {
     assert!(refused.body.contains("notify-wrong"), "{}", refused.body);
     assert_eq!(ward.show("job")["etag"], version, "nothing was saved");
 
-    let viewer = Visit::begin(&ward, "viewer");
+    let viewer = Visit::begin(&ward.up, "viewer");
     assert_eq!(viewer.look(form).status, 403);
     let refused = viewer.send(form, &filled(version, &[("every", "1h")]));
     assert_eq!(refused.status, 403);
-    let stranger = Visit {
-        ward: &ward,
-        cookie: String::new(),
-    };
+    let stranger = Visit::stranger(&ward.up);
     assert_eq!(stranger.send(form, &filled(version, &[])).status, 401);
     assert_eq!(editor.look("/heartbeats/nobody/edit").status, 404);
     assert_eq!(ward.show("job")["etag"], version);
@@ -207,7 +165,7 @@ fn a_refused_edit_keeps_what_was_typed_and_says_all_that_is_wrong() {
 fn who_edits_what_somebody_else_saved_meanwhile_is_told_what_that_would_change() {
     let ward = Ward::start();
     ward.add("job", &["--every", "25h"]);
-    let editor = Visit::begin(&ward, "editor");
+    let editor = Visit::begin(&ward.up, "editor");
     let form = "/heartbeats/job/edit";
     let shown = editor.look(form);
     let version = value(&shown, "version");

@@ -32,6 +32,8 @@ fn urls_are_refused_with_the_remedy() {
         ),
         ("<https://example.com/ok>", "write https://example.com/ok"),
         ("'example.com/ok'", "write https://example.com/ok, or"),
+        ("http//example.com/ok", "write https://example.com/ok, or"),
+        ("//example.com/ok", "write https://example.com/ok, or"),
         ("ftp://example.com", "neither http nor https"),
         ("https://", "is no URL"),
         ("https://exa mple.com", "is no URL"),

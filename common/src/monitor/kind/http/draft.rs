@@ -4,17 +4,15 @@ use std::time::Duration;
 
 use url::Url;
 
-use super::parts::{
-    check_connect_to, check_length, check_named_address, header, set_by_the_check, take_user_info,
-    texts,
-};
-use super::{Basic, DegradedLatency, ExpectHeader, Header, HttpSpec, IpFamily, Method};
+use super::parts::{check_length, header, set_by_the_check, take_user_info, texts};
+use super::{Basic, ExpectHeader, Header, HttpSpec, Method};
 use crate::address::AddressPolicy;
 use crate::assertion::{JsonAssertion, Pattern};
-use crate::duration;
+use crate::certificate::ExpiryWarnings;
 use crate::heartbeat::is_pasted;
 use crate::monitor::StatusSet;
-use crate::monitor::draft::bounds::whole_millis;
+use crate::monitor::kind::certificates::OwnCertificatesDraft;
+use crate::monitor::kind::options;
 use crate::problem::Problems;
 use crate::redact::{self, Secret};
 use crate::text::Lookalike;
@@ -64,6 +62,10 @@ pub struct HttpDraft {
     pub ip: Option<String>,
     /// `--connect-to IP[:PORT]`.
     pub connect_to: Option<String>,
+    /// `--cert-warn D[,D]…`: none for the default, `0s` alone for no warning.
+    pub cert_warn: Option<Vec<Duration>>,
+    /// `--tls-ca`, `--client-cert`, `--client-key`.
+    pub own: OwnCertificatesDraft,
 }
 
 impl std::fmt::Debug for HttpDraft {
@@ -87,21 +89,21 @@ impl HttpDraft {
         let stand_in = || Url::parse("http://stand-in/").expect("a constant URL");
         let mut spec = HttpSpec::to(url.unwrap_or_else(stand_in));
         self.check_request(&mut spec, &mut problems);
-        spec.connect_to = check_connect_to(self.backend(), spec.ip, addresses, &mut problems);
+        let backend = self.connect_to.as_deref();
+        spec.connect_to = options::connect_to(backend, spec.ip, addresses, &mut problems);
         self.check_credentials(&mut spec, &mut problems);
         self.check_assertions(&mut spec, &mut problems);
-        self.check_latency(&mut spec, &mut problems);
+        let degraded = self.degraded_latency.as_deref();
+        (spec.max_latency, spec.degraded_latency) =
+            options::latency(self.max_latency, degraded, &mut problems);
+        spec.cert_warn =
+            ExpiryWarnings::check("cert_warn", self.cert_warn.as_deref(), &mut problems);
+        spec.own = self.own.check(&mut problems);
         if spec.method.is_head() && spec.reads_body() {
             let message = "answers to HEAD have no body, but an assertion looks at it";
             problems.add("method", message, "use GET");
         }
         problems.or(spec)
-    }
-
-    /// The backend that is named; an empty text names none.
-    fn backend(&self) -> Option<&str> {
-        let text = self.connect_to.as_deref().map(str::trim);
-        text.filter(|text| !text.is_empty())
     }
 
     fn check_url(&self, addresses: Option<&AddressPolicy>, problems: &mut Problems) -> Option<Url> {
@@ -146,7 +148,7 @@ impl HttpDraft {
             // `example.com:8080/x` is parsed with a scheme of `example.com`.
             Ok(_) | Err(url::ParseError::RelativeUrlWithoutBase) => {
                 let message = format!("`{shown}` is no URL");
-                let bare = redact::url_like(bare);
+                let bare = redact::url_like(without_scheme(bare));
                 let remedy = format!("write https://{bare}, or http://{bare} without TLS");
                 problems.add("url", message, remedy);
                 return None;
@@ -166,8 +168,9 @@ impl HttpDraft {
         }
         url.set_fragment(None);
         // With a backend named, nobody connects to the URL's own host.
-        if let Some(policy) = addresses.filter(|_| self.backend().is_none()) {
-            check_named_address(&url, policy, problems);
+        let has_backend = options::named(self.connect_to.as_deref()).is_some();
+        if let (Some(policy), Some(host)) = (addresses.filter(|_| !has_backend), url.host()) {
+            options::check_host("url", &host, policy, problems);
         }
         Some(url)
     }
@@ -195,18 +198,15 @@ impl HttpDraft {
         }
         spec.body = self.body.clone().filter(|body| !body.is_empty());
         spec.insecure = self.insecure.unwrap_or_default();
-        if let Some(text) = &self.ip {
-            match text.trim().parse::<IpFamily>() {
-                Ok(ip) => spec.ip = ip,
-                Err(error) => problems.add("ip", error.to_string(), ""),
-            }
-        }
+        spec.ip = options::ip_family(self.ip.as_deref(), problems);
     }
 
     /// User info in the URL is basic authentication; it moves there, so that URLs are no secrets.
     fn check_credentials(&self, spec: &mut HttpSpec, problems: &mut Problems) {
         let mut ways = Vec::new();
-        if let Some(basic) = self.basic.as_ref().filter(|basic| !basic.is_empty()) {
+        // A message of the API says "none" with an empty user and password.
+        let is_given = |basic: &&Secret| !matches!(basic.expose(), "" | ":");
+        if let Some(basic) = self.basic.as_ref().filter(is_given) {
             ways.push("basic");
             match basic.expose().split_once(':') {
                 Some((user, password)) if !basic.expose().chars().any(char::is_control) => {
@@ -299,53 +299,20 @@ impl HttpDraft {
             }
         }
     }
+}
 
-    fn check_latency(&self, spec: &mut HttpSpec, problems: &mut Problems) {
-        let set = |span: &Duration| !whole_millis(*span).is_zero();
-        spec.max_latency = self.max_latency.filter(set).map(whole_millis);
-        let degraded: Vec<Duration> = self
-            .degraded_latency
-            .iter()
-            .flatten()
-            .copied()
-            .map(whole_millis)
-            .collect();
-        let remedy = "write one, or a smaller and a larger: 500ms,3s";
-        spec.degraded_latency = match degraded[..] {
-            [] | [Duration::ZERO] => None,
-            [warning] => Some(DegradedLatency {
-                warning,
-                critical: None,
-            }),
-            [warning, critical] if !warning.is_zero() && warning < critical => {
-                Some(DegradedLatency {
-                    warning,
-                    critical: Some(critical),
-                })
-            }
-            [..] => {
-                let shown: Vec<String> = degraded
-                    .iter()
-                    .take(4)
-                    .map(|span| duration::format(*span))
-                    .collect();
-                let message = format!("`{}` are no thresholds", shown.join(","));
-                problems.add("degraded_latency", message, remedy);
-                None
-            }
-        };
-        let (Some(limit), Some(degraded)) = (spec.max_latency, spec.degraded_latency) else {
-            return;
-        };
-        let highest = degraded.critical.unwrap_or(degraded.warning);
-        if highest >= limit {
-            let (highest, limit) = (duration::format(highest), duration::format(limit));
-            let message = format!("{highest} is never reached: above {limit} it is down");
-            problems.add(
-                "degraded_latency",
-                message,
-                format!("use less than {limit}"),
-            );
-        }
-    }
+/// What stands behind `http//`, `https:` and the like, or behind `//`.
+fn without_scheme(text: &str) -> &str {
+    let lower = |head: &str| {
+        text.get(..head.len())
+            .filter(|start| start.eq_ignore_ascii_case(head))
+    };
+    let head = lower("https").or_else(|| lower("http")).unwrap_or_default();
+    let rest = &text[head.len()..];
+    let rest = if rest.starts_with([':', '/']) {
+        rest
+    } else {
+        text
+    };
+    rest.trim_start_matches([':', '/'])
 }

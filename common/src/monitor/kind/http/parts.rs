@@ -1,77 +1,14 @@
-//! Parts of the kind `http`: named addresses, user info, headers, lists of texts.
-
-use std::net::IpAddr;
+//! Parts of the kind `http`: user info, headers, lists of texts.
 
 use percent_encoding::percent_decode_str;
-use url::{Host, Url};
+use url::Url;
 
-use super::{Basic, ConnectTo, IpFamily};
-use crate::address::AddressPolicy;
+use super::Basic;
 use crate::monitor::draft::bounds::cut;
 use crate::problem::Problems;
 
 /// Most assertions of one sort, and most headers.
 const LIST_MAX: usize = 32;
-
-/// `localhost` and literal addresses need no resolver to be known as denied.
-pub(super) fn check_named_address(url: &Url, policy: &AddressPolicy, problems: &mut Problems) {
-    let named: Vec<IpAddr> = match url.host() {
-        Some(Host::Ipv4(ip)) => vec![ip.into()],
-        Some(Host::Ipv6(ip)) => vec![ip.into()],
-        Some(Host::Domain(name)) if is_localhost(name) => vec![
-            std::net::Ipv4Addr::LOCALHOST.into(),
-            std::net::Ipv6Addr::LOCALHOST.into(),
-        ],
-        Some(Host::Domain(_)) | None => return,
-    };
-    let denied: Result<Vec<_>, ()> = named
-        .iter()
-        .map(|ip| policy.check(*ip).err().ok_or(()))
-        .collect();
-    if let Some(first) = denied.ok().and_then(|all| all.into_iter().next()) {
-        problems.add(
-            "url",
-            format!("{first}, which agents may not reach"),
-            first.remedy(),
-        );
-    }
-}
-
-/// The one backend that is to be asked. A name is refused: it would be resolved, which is what the
-/// URL's host is for.
-pub(super) fn check_connect_to(
-    text: Option<&str>,
-    family: IpFamily,
-    policy: Option<&AddressPolicy>,
-    problems: &mut Problems,
-) -> Option<ConnectTo> {
-    const FIELD: &str = "connect_to";
-    let text = text?;
-    let Ok(backend) = text.parse::<ConnectTo>() else {
-        let message = format!("`{}` is not the address of a server", cut(text));
-        let remedy = "write its IP address, with a port if it is not the URL's: 192.0.2.10:8443";
-        problems.add(FIELD, message, remedy);
-        return None;
-    };
-    if !family.includes(backend.ip) {
-        let message = format!("{} is not an IPv{} address", backend.ip, family.as_str());
-        problems.add(
-            FIELD,
-            message,
-            "leave out `ip`, or give an address of that family",
-        );
-    }
-    if let Some(denied) = policy.and_then(|policy| policy.check(backend.ip).err()) {
-        let message = format!("{denied}, which agents may not reach");
-        problems.add(FIELD, message, denied.remedy());
-    }
-    Some(backend)
-}
-
-fn is_localhost(name: &str) -> bool {
-    let name = name.trim_end_matches('.');
-    name == "localhost" || name.ends_with(".localhost")
-}
 
 pub(super) fn take_user_info(url: &mut Url) -> Option<Basic> {
     let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();

@@ -12,6 +12,7 @@ use vigilmon_proto::v1::heartbeat_spec::Schedule;
 use super::urls::Seen;
 use super::{marks, pings, urls};
 use crate::client::Client;
+use crate::commands::uptime;
 use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
@@ -106,6 +107,7 @@ pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
         "never_finished": state.never_finished,
         "pings": state.pings,
         "incident": format::text(&state.incident),
+        "uptime": uptime::recent_json(&heartbeat.uptime),
         "slug": format::text(&heartbeat.slug),
         "etag": heartbeat.etag,
         "created_at": time(&heartbeat.create_time),
@@ -213,6 +215,7 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
     }
     lines.extend(next(&spec, &state, now));
     lines.extend(heard(&state, said, now));
+    lines.extend(uptime::recent_lines(&heartbeat.uptime));
     lines.push(field("severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
         let mut labels: Vec<String> = spec

@@ -21,28 +21,38 @@ enum Required {
 
 /// Checks now in every region; exit 0 when up or degraded, 1 when down or undecided.
 pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let is_url = args.target.contains("://");
-    let parsed = read_new(&args.flags, is_url.then_some(args.target.as_str()));
+    let target = args.target.as_deref();
+    let url = target.filter(|target| target.contains("://"));
+    let parsed = read_new(&args.flags, url);
+    if let (Some(target), Some(kind)) = (target, args.flags.kind()) {
+        let kind = kind.name();
+        let hint =
+            format!("leave out `{target}` to try {kind} without saving, or leave out {kind}");
+        return Err(Failure::usage("two things to check are given", hint));
+    }
     // No name has these characters.
-    if !is_url && args.target.contains([':', '/']) {
-        let target = &args.target;
-        let hint = format!("write http://{target} or https://{target}");
+    if let Some(target) = target.filter(|target| url.is_none() && target.contains([':', '/'])) {
+        let hint = format!("write http://{target} or https://{target}, or --tcp for a port alone");
         return Err(Failure::usage(
             "a URL begins with http:// or https://",
             hint,
         ));
     }
     let spec = parsed.errors.or(parsed.message)?;
-    if !is_url && !parsed.mask.is_empty() {
+    let saved_name = target.filter(|_| url.is_none());
+    if saved_name.is_some() && !parsed.mask.is_empty() {
         let hint = "flags go with a URL; change a monitor with `vigilmon monitor edit`";
         return Err(Failure::usage("a monitor is checked as it is saved", hint));
     }
-    let (required, target) = if is_url {
-        let rule = Required::Rule(spec.quorum.clone());
-        (rule, v1::check_monitor_request::Target::Spec(spec))
-    } else {
-        let target = v1::check_monitor_request::Target::Ref(args.target.clone());
-        (saved(client, &args.target).await?, target)
+    let (required, target) = match saved_name {
+        Some(name) => {
+            let target = v1::check_monitor_request::Target::Ref(name.to_owned());
+            (saved(client, name).await?, target)
+        }
+        None => {
+            let rule = Required::Rule(spec.quorum.clone());
+            (rule, v1::check_monitor_request::Target::Spec(spec))
+        }
     };
     let request = v1::CheckMonitorRequest {
         project: client.project.clone(),

@@ -1,18 +1,20 @@
 //! A monitor, for people and for scripts.
 
 use serde_json::{Value, json};
+use vigilmon_common::certificate;
 use vigilmon_proto::v1;
 
+use crate::commands::uptime;
 use crate::format;
 use crate::output::{self, Format};
 
 mod demands;
 
-/// Prints one monitor.
-pub(super) fn print(monitor: &v1::Monitor, format: Format) {
+/// Prints one monitor; for people with its response times of the last 24 hours.
+pub(super) fn print(monitor: &v1::Monitor, times: &[v1::RegionResponseTimes], format: Format) {
     match format {
         Format::Json | Format::Yaml => output::data(format, &json(monitor)),
-        Format::Table => output::lines(&lines(monitor)),
+        Format::Table => output::lines(&[lines(monitor), times_lines(times)].concat()),
     }
 }
 
@@ -31,7 +33,7 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
     };
     let labels: std::collections::BTreeMap<_, _> = spec.labels.iter().collect();
     let http = http(&spec).map(|http| demands::json(http, &monitor.target));
-    json!({
+    let mut value = json!({
         "id": monitor.id,
         "name": monitor.name,
         "kind": monitor.kind,
@@ -55,10 +57,16 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
             "assigned": quorum.assigned,
         },
         "incident": format::text(&state.incident),
+        "certificate": certificate_json(&state),
+        "uptime": uptime::recent_json(&monitor.uptime),
         "etag": monitor.etag,
         "created_at": format::time_json(monitor.create_time.as_ref()),
         "updated_at": format::time_json(monitor.update_time.as_ref()),
-    })
+    });
+    if let Some(check) = check(&spec) {
+        value[&monitor.kind] = demands::json_of_check(check);
+    }
+    value
 }
 
 /// A monitor as a row of a table.
@@ -92,6 +100,13 @@ fn http(spec: &v1::MonitorSpec) -> Option<&v1::HttpSpec> {
     Some(http)
 }
 
+fn check(spec: &v1::MonitorSpec) -> Option<&v1::CheckKind> {
+    let Some(v1::monitor_spec::Kind::Check(check)) = &spec.kind else {
+        return None;
+    };
+    Some(check)
+}
+
 fn lines(monitor: &v1::Monitor) -> Vec<String> {
     let spec = monitor.spec.clone().unwrap_or_default();
     let state = monitor.state.clone().unwrap_or_default();
@@ -113,6 +128,10 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     for said in [reason, failing].into_iter().flatten() {
         lines.extend(format::wrapped("            ", &said));
     }
+    lines.extend(uptime::recent_lines(&monitor.uptime));
+    let certificate = format::time(state.certificate_expire_time.as_ref());
+    let certificate = certificate.map(|end| certificate::valid_until(end, format::now()));
+    lines.extend(certificate.map(|valid| format!("  cert      {valid}")));
     lines.push(format!(
         "  rule      {} ({} of {})",
         quorum.rule, quorum.required, quorum.assigned
@@ -122,11 +141,21 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         format::span_text(spec.interval.as_ref()),
         format::span_text(spec.timeout.as_ref()),
     ));
-    if let Some(http) = http(&spec) {
-        if !http.connect_to.is_empty() {
-            lines.push(format!("  address   {}", http.connect_to));
+    let demands = match &spec.kind {
+        Some(v1::monitor_spec::Kind::Http(http)) => {
+            (http.connect_to.as_str(), demands::words(http))
         }
-        lines.extend(format::filled("demands", demands::words(http), "; "));
+        Some(v1::monitor_spec::Kind::Check(check)) => {
+            (check.connect_to.as_str(), demands::words_of_check(check))
+        }
+        None => ("", Vec::new()),
+    };
+    let (connect_to, demands) = demands;
+    if !connect_to.is_empty() {
+        lines.push(format!("  address   {connect_to}"));
+    }
+    if !demands.is_empty() {
+        lines.extend(format::filled("demands", demands, "; "));
     }
     lines.push(format!("  severity  {}", format::severity(spec.severity)));
     if !spec.labels.is_empty() {
@@ -151,6 +180,35 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
             .iter()
             .flat_map(|region| region_lines(region, width)),
     );
+    lines
+}
+
+/// When the certificate ends, and how many whole days are left.
+fn certificate_json(state: &v1::MonitorState) -> Value {
+    match format::time(state.certificate_expire_time.as_ref()) {
+        None => Value::Null,
+        Some(end) => json!({
+            "expires_at": end.to_rfc3339(),
+            "days_left": certificate::days_left(end, format::now()),
+        }),
+    }
+}
+
+/// `us-east  median 84 ms, p95 212 ms`, for regions where a check succeeded.
+fn times_lines(times: &[v1::RegionResponseTimes]) -> Vec<String> {
+    let width = times.iter().map(|one| one.region.len()).max();
+    let width = width.unwrap_or_default();
+    let line = |one: &v1::RegionResponseTimes| {
+        let whole = one.whole.as_ref().filter(|whole| whole.count > 0)?;
+        let median = format::latency_text(whole.median.as_ref());
+        let p95 = format::latency_text(whole.p95.as_ref());
+        let region = &one.region;
+        Some(format!("    {region:width$}  median {median}, p95 {p95}"))
+    };
+    let mut lines: Vec<String> = times.iter().filter_map(line).collect();
+    if !lines.is_empty() {
+        lines.insert(0, "  response times of 24 hours".to_owned());
+    }
     lines
 }
 
@@ -297,6 +355,33 @@ mod tests {
             lines.iter().any(|line| line.starts_with(below)),
             "{lines:#?}"
         );
+    }
+
+    #[test]
+    fn response_times_stand_by_region_where_a_check_succeeded() {
+        let times = |region: &str, count| v1::RegionResponseTimes {
+            region: region.to_owned(),
+            whole: Some(v1::ResponseTimes {
+                count,
+                median: Some(prost_types::Duration {
+                    seconds: 0,
+                    nanos: 84_000_000,
+                }),
+                p95: Some(prost_types::Duration {
+                    seconds: 1,
+                    nanos: 212_000_000,
+                }),
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        let lines = times_lines(&[times("ap-southeast", 0), times("us-east", 7)]);
+        let expected = [
+            "  response times of 24 hours",
+            "    us-east       median 84 ms, p95 1212 ms",
+        ];
+        assert_eq!(lines, expected);
+        assert!(times_lines(&[times("us-east", 0)]).is_empty());
     }
 
     #[test]

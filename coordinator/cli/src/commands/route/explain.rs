@@ -26,15 +26,15 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
 
 fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
     let mut lines = Vec::new();
-    for one in &answer.explanations {
+    for one in answer.explanations.iter().chain(&answer.warnings) {
         if !lines.is_empty() {
             lines.push(String::new());
         }
         let (scope, severity) = (scope_word(one.scope), format::severity(one.severity));
-        lines.push(format!(
-            "{scope} incidents of {}, {severity}",
-            answer.monitor
-        ));
+        lines.push(match one.event.as_str() {
+            "" => format!("{scope} incidents of {}, {severity}", answer.monitor),
+            event => format!("{event} of {}, {severity}", answer.monitor),
+        });
         if one.heard.is_empty() {
             lines.push("  nobody hears of them".to_owned());
         }
@@ -119,6 +119,7 @@ fn to_json(answer: &v1::ExplainResponse) -> Value {
         json!({
             "scope": scope_word(one.scope),
             "severity": format::severity(one.severity),
+            "event": format::text(&one.event),
             "heard": one.heard.iter().map(heard).collect::<Value>(),
             "passed": one.passed.iter().map(passed).collect::<Value>(),
         })
@@ -126,5 +127,6 @@ fn to_json(answer: &v1::ExplainResponse) -> Value {
     json!({
         "monitor": answer.monitor,
         "scopes": answer.explanations.iter().map(one).collect::<Value>(),
+        "warnings": answer.warnings.iter().map(one).collect::<Value>(),
     })
 }

@@ -55,17 +55,16 @@ fn a_map_of_names_is_no_list() {
 #[test]
 fn an_empty_variable_is_no_secret_and_no_secret_is_shown() {
     let read = read_texts(
-        vec![File {
-            name: "a.yaml".to_owned(),
-            text: Ok("monitors:
+        vec![file(
+            "a.yaml",
+            "monitors:
 - {name: a, http: {url: x, bearer: '${EMPTY}'}}
 - {name: b, http: {url: x, bearer: '${LINES}'}}
 - {name: c, http: {url: x, bearer: '${ENDED}'}}
 - {name: d, http: {url: x, bearer: ''}}
 - {name: e, http: {url: x, header: {Authorization: 'Basic ${ENDED}'}}}
-"
-            .to_owned()),
-        }],
+",
+        )],
         &|name| {
             Some(match name {
                 "EMPTY" => " \n".to_owned(),

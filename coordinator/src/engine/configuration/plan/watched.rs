@@ -16,6 +16,7 @@ use vigilmon_common::name::{Name, Region, is_same};
 use super::{Channels, Planner, Save};
 use crate::engine::command::Object;
 use crate::engine::configuration::{Configuration, Wanted};
+use crate::tls::client_certificate;
 
 /// The monitors and heartbeats that there will be, for what names them.
 pub(super) struct Watched {
@@ -49,11 +50,12 @@ impl Planner<'_> {
             regions: Some(regions),
             channels: Some(&channels.names),
             addresses: self.input.addresses,
+            client_certificates: Some(client_certificate::check),
         };
         let mut seen = Seen::new();
         self.monitors(&wanted.monitors, &known, &mut seen);
         self.heartbeats(&wanted.heartbeats, &known, &mut seen);
-        let ids = ids(self.input.on);
+        let ids = self.input.on.watched_names();
         let mut names: BTreeSet<Name> = ids.values().cloned().collect();
         if let Some(labels) = &wanted.prune {
             self.prune(labels, &seen);
@@ -206,13 +208,6 @@ impl Planner<'_> {
         let heartbeats = heartbeats.filter(|h| goes(&h.spec.name, &h.spec.labels));
         self.out.gone_heartbeats.extend(heartbeats.cloned());
     }
-}
-
-/// All that is watched, by id.
-fn ids(on: &Configuration) -> HashMap<MonitorId, Name> {
-    let monitors = on.monitors.values().map(|m| (m.id, m.spec.name.clone()));
-    let heartbeats = on.heartbeats.values().map(|h| (h.id, h.spec.name.clone()));
-    monitors.chain(heartbeats).collect()
 }
 
 /// What of the other kind has this name.

@@ -1,4 +1,4 @@
-//! Our own downtime: what we could not hear is no alarm, and is said.
+//! Our own downtime: a ping that may be missing through it is no alarm, and is said.
 
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ async fn who_joins_later_is_added_without_another_message() {
         scene.ping(job, Signal::Success).await;
     }
     scene.pass(secs(30)).await;
-    // The spell lies in the second half of both allowances, and ends before the second is due.
+    // The downtime lies in the second half of both allowances, and ends before the second is due.
     let scene = scene.killed(secs(45)).await;
     scene.run_out().await;
     scene
@@ -200,7 +200,7 @@ async fn however_many_are_listed_there_is_one_message_that_counts_them() {
     );
     assert_eq!(scene.engine.incidents(true).len(), 1);
 
-    // The same again, and this time we listen.
+    // The same again, and this time we are up.
     let all: Vec<_> = scene
         .engine
         .heartbeat_statuses()
@@ -211,7 +211,7 @@ async fn however_many_are_listed_there_is_one_message_that_counts_them() {
     for job in all {
         scene.ping(job, Signal::Success).await;
     }
-    scene.pass(secs(61)).await;
+    scene.pass(secs(62)).await;
     assert_eq!(scene.engine.incidents(true).len(), 1500);
     scene.stop().await;
 }

@@ -82,7 +82,7 @@ async fn a_rename_keeps_everything_but_the_name() {
         .update_heartbeat(by(), "weekly", Some(1), |_| Ok(named("x")))
         .await;
     assert!(matches!(stale.unwrap_err(), CommandError::Conflict { .. }));
-    scene.pass(secs(31)).await;
+    scene.pass(secs(32)).await;
     let Subject::Monitor(facts) = &scene.only_incident().subject else {
         panic!("of a heartbeat")
     };
@@ -99,7 +99,7 @@ async fn a_pause_closes_what_is_open_and_a_resumption_counts_anew() {
     let scene = Scene::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
-    scene.pass(secs(61)).await;
+    scene.pass(secs(62)).await;
     assert!(scene.only_incident().is_open());
     scene
         .engine
@@ -148,7 +148,7 @@ async fn an_incident_is_taken_and_closed_by_hand_only_by_force() {
     scene.channel("ops").await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
-    scene.pass(secs(61)).await;
+    scene.pass(secs(62)).await;
     let id = scene.only_incident().id;
     let taken = scene
         .engine
@@ -174,7 +174,7 @@ async fn an_incident_is_taken_and_closed_by_hand_only_by_force() {
         "its silence is known"
     );
     scene.ping(job, Signal::Success).await;
-    scene.pass(secs(61)).await;
+    scene.pass(secs(62)).await;
     assert_eq!(scene.engine.incidents(true).len(), 1);
     scene.stop().await;
 }

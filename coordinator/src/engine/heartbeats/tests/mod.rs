@@ -1,7 +1,7 @@
 //! The heartbeat owner within a whole engine, on stores in memory and a clock set by hand.
 
-mod deafness;
-mod door;
+mod clocks;
+mod connection_limit;
 mod downtime;
 mod manual;
 mod pings;
@@ -11,7 +11,7 @@ mod slugs;
 
 use std::time::Duration;
 
-use vigilmon_common::heartbeat::{HEARD_OUT, HeartbeatStatus, Signal};
+use vigilmon_common::heartbeat::{HeartbeatStatus, Signal};
 use vigilmon_common::incident::Resolution;
 use vigilmon_common::outcome::ReasonCode;
 
@@ -82,22 +82,22 @@ async fn a_deadline_waits_for_a_ping_that_is_being_read_and_for_no_longer() {
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(60)).await;
-    let reading = scene.engine.begin_ping(job);
+    let in_flight = scene.engine.begin_ping(job);
     scene.pass(secs(4)).await;
     assert!(
         scene.engine.incidents(false).is_empty(),
         "its body still comes"
     );
-    scene.finish(reading, Signal::Success).await.unwrap();
+    scene.finish(in_flight, Signal::Success).await.unwrap();
     scene.pass(secs(50)).await;
     assert!(scene.engine.incidents(false).is_empty());
     assert_eq!(scene.status(job).await, HeartbeatStatus::Up);
 
     scene.pass(secs(6)).await;
-    let reading = scene.engine.begin_ping(job);
+    let in_flight = scene.engine.begin_ping(job);
     scene.pass(secs(2)).await;
     assert!(scene.engine.incidents(false).is_empty());
-    drop(reading);
+    drop(in_flight);
     scene.pass(secs(1)).await;
     assert_eq!(
         scene.only_incident().reason.code,
@@ -107,7 +107,7 @@ async fn a_deadline_waits_for_a_ping_that_is_being_read_and_for_no_longer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_ping_read_after_all_was_heard_that_knocked_in_time_does_not_hold_a_deadline() {
+async fn a_ping_read_after_a_deadline_may_fire_does_not_hold_it() {
     let scene = Scene::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
@@ -116,11 +116,11 @@ async fn a_ping_read_after_all_was_heard_that_knocked_in_time_does_not_hold_a_de
     scene.run_out().await;
     assert!(scene.engine.incidents(false).is_empty());
     scene.clock.advance(MILLI);
-    let reading = scene.engine.begin_ping(job);
+    let in_flight = scene.engine.begin_ping(job);
     drop(in_time);
     scene.pass(secs(1)).await;
     assert!(scene.only_incident().is_open());
-    scene.finish(reading, Signal::Success).await.unwrap();
+    scene.finish(in_flight, Signal::Success).await.unwrap();
     assert!(!scene.only_incident().is_open());
     scene.stop().await;
 }
@@ -137,7 +137,7 @@ async fn a_job_that_fails_opens_at_once_and_a_run_that_takes_too_long_too() {
     assert_eq!(open.reason.text, "exit code 3");
     scene.ping(job, Signal::Success).await;
     scene.ping(job, Signal::Start).await;
-    scene.pass(secs(31)).await;
+    scene.pass(secs(32)).await;
     let all = scene.engine.incidents(true);
     assert_eq!(all.len(), 1);
     assert_eq!(all[0].reason.code, ReasonCode::HeartbeatOverrun);
@@ -164,8 +164,8 @@ async fn more_pings_than_may_wait_are_refused() {
     let mut waiting = Vec::new();
     let mut refused = 0;
     for _ in 0..super::MAILBOX + 5 {
-        let reading = scene.engine.begin_ping(job);
-        let mut ping = Box::pin(scene.finish(reading, Signal::Success));
+        let in_flight = scene.engine.begin_ping(job);
+        let mut ping = Box::pin(scene.finish(in_flight, Signal::Success));
         tokio::select! {
             biased;
             answer = &mut ping => {

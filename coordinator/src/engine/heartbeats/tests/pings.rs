@@ -5,7 +5,7 @@ use vigilmon_common::heartbeat::{BODIES_KEPT, RUNS_MAX, STORED_A_SECOND, Signal,
 use vigilmon_common::id::MonitorId;
 
 use super::*;
-use crate::engine::testkit::{Scene, by, every, said, secs};
+use crate::engine::testkit::{Scene, by, every, request, secs};
 use crate::store::DataDir;
 
 async fn view(scene: &Scene, job: MonitorId) -> View {
@@ -14,11 +14,11 @@ async fn view(scene: &Scene, job: MonitorId) -> View {
 }
 
 async fn with_body(scene: &Scene, job: MonitorId, body: &'static str) {
-    let reading = scene.engine.begin_ping(job);
-    let mut ping = said(Signal::Log);
+    let in_flight = scene.engine.begin_ping(job);
+    let mut ping = request(Signal::Log);
     ping.body = Some(Bytes::from_static(body.as_bytes()));
     ping.body_size = body.len() as u64;
-    scene.engine.ping(reading, ping).await.unwrap();
+    scene.engine.ping(in_flight, ping).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,7 +44,7 @@ async fn groups(scene: &Scene, job: MonitorId) {
     for group in 0..GROUPS {
         let burst = (0..GROUP).map(|n| {
             let signals = [Signal::Start, Signal::Success, Signal::Exit(0), Signal::Log];
-            let mut ping = said(signals[n % signals.len()]);
+            let mut ping = request(signals[n % signals.len()]);
             ping.rid = Some(format!("run-{group}-{}", n / 2).into());
             scene.engine.ping(scene.engine.begin_ping(job), ping)
         });
@@ -151,7 +151,7 @@ async fn a_removed_heartbeat_takes_its_pings_along() {
     let scene = Scene::start().await;
     let job = scene.create("nightly", every(60)).await;
     with_body(&scene, job, "rows: 7").await;
-    let reading = scene.engine.begin_ping(job);
+    let in_flight = scene.engine.begin_ping(job);
     let seq = scene.engine.pings(job, 1).await.unwrap()[0].seq;
     scene.ping(job, Signal::Fail).await;
     assert!(scene.only_incident().is_open());
@@ -161,7 +161,7 @@ async fn a_removed_heartbeat_takes_its_pings_along() {
         .await
         .unwrap();
     assert_eq!(scene.only_incident().resolution, Some(Resolution::Removed));
-    let late = scene.finish(reading, Signal::Success).await;
+    let late = scene.finish(in_flight, Signal::Success).await;
     assert_eq!(late, Err(PingRefusal::Gone));
     assert_eq!(scene.engine.find_ping("nightly"), None);
     assert!(scene.engine.pings(job, 10).await.unwrap().is_empty());

@@ -83,8 +83,8 @@ async fn a_failure_told_before_a_kill_is_not_told_again() {
         scene.channel("ops").await;
         let job = scene.create("nightly", every(600)).await;
         scene.state.ends(when);
-        let reading = scene.engine.begin_ping(job);
-        let answer = scene.finish(reading, Signal::Fail).await;
+        let in_flight = scene.engine.begin_ping(job);
+        let answer = scene.finish(in_flight, Signal::Fail).await;
         assert_eq!(answer, Err(PingRefusal::Stopping), "it was not answered");
         let scene = scene.killed(secs(2)).await;
         assert!(scene.only_incident().is_open());
@@ -102,7 +102,7 @@ async fn an_open_incident_stays_the_same_over_a_restart() {
     scene.channel("ops").await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
-    scene.pass(secs(61)).await;
+    scene.pass(secs(62)).await;
     let open = scene.only_incident();
     let scene = scene.again(secs(300)).await;
     scene.pass(secs(120)).await;

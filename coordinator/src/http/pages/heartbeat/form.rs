@@ -12,11 +12,14 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::problem::Problems;
 
+use super::super::fields::{Over, Sent, with_its_field};
+use super::super::form_page::{Link, by, of_fields};
 use super::super::guard::Editor;
 use super::super::heartbeats::path;
-use super::super::{Frame, Pages, Wanted, no, see_other};
+use super::super::monitor::form::HEARTBEAT_PATH;
+use super::super::{Frame, Pages, Wanted, monitor, no, see_other};
 use super::given::Given;
-use crate::engine::{Actor, CommandError, Directory};
+use crate::engine::{CommandError, Directory};
 use crate::token;
 use crate::web_sessions::SignedIn;
 
@@ -25,22 +28,12 @@ const FIELDS: [&str; 9] = [
     "name", "every", "cron", "tz", "grace", "severity", "max_run", "labels", "notify",
 ];
 
-/// What the browser sends: a name may come more than once.
-pub(crate) type Sent = Form<Vec<(String, String)>>;
-
 /// The heartbeat that is edited.
 struct Edited {
     path: String,
     name: String,
     /// Whether the project has a key for ping URLs by name, which follow the name.
     by_slug: bool,
-}
-
-/// What saving would do to a heartbeat that somebody else saved meanwhile.
-struct Over {
-    field: &'static str,
-    from: String,
-    to: String,
 }
 
 struct Channel {
@@ -54,6 +47,8 @@ struct Channel {
 struct FormPage {
     frame: Frame,
     edited: Option<Edited>,
+    /// The forms of what else can be watched.
+    kinds: Vec<Link>,
     given: Given,
     severities: [&'static str; 3],
     zones: Vec<String>,
@@ -77,6 +72,7 @@ impl FormPage {
         Self {
             frame,
             edited,
+            kinds: monitor::form::kinds(HEARTBEAT_PATH),
             severities: ["critical", "warning", "info"],
             zones: zones.map(|name| name.to_string()).collect(),
             channels: channels.collect(),
@@ -150,7 +146,7 @@ impl FormPage {
     fn others(&self) -> Vec<String> {
         let others = self.problems.as_slice().iter();
         let others = others.filter(|one| !FIELDS.contains(&one.field.as_str()));
-        others.map(ToString::to_string).collect()
+        others.map(with_its_field).collect()
     }
 }
 
@@ -251,15 +247,9 @@ struct Asked<'a> {
 impl Asked<'_> {
     /// The form with what is wrong, where that is about fields.
     fn again(&self, edited: Option<&Heartbeat>, given: Given, error: CommandError) -> Response {
-        let problems = match error {
-            CommandError::Invalid(problems) => problems,
-            CommandError::Exists { object, name } => {
-                let mut problems = Problems::none();
-                let message = format!("there is a {} `{name}` already", object.as_str());
-                problems.add("name", message, "choose another name");
-                problems
-            }
-            error => return no(&error),
+        let problems = match of_fields(error) {
+            Ok(problems) => problems,
+            Err(error) => return no(&error),
         };
         let page = FormPage::of(self.pages, self.user, edited, given);
         let page = FormPage { problems, ..page };
@@ -286,10 +276,6 @@ impl Asked<'_> {
     }
 }
 
-fn by(user: &SignedIn) -> Actor {
-    Actor { name: user.name() }
-}
-
 /// What a draft would change of a heartbeat, in the words of the form.
 fn over(stored: &HeartbeatSpec, draft: &HeartbeatDraft, directory: &Directory) -> Vec<Over> {
     // What was checked against nothing that is known is good here too.
@@ -302,13 +288,13 @@ fn over(stored: &HeartbeatSpec, draft: &HeartbeatDraft, directory: &Directory) -
     };
     let name = |spec: &HeartbeatSpec| spec.name.to_string();
     let renamed = (stored.name != wanted.name).then(|| Over {
-        field: "Name",
+        field: "Name".to_owned(),
         from: name(stored),
         to: name(&wanted),
     });
     let changes = difference(&fields(stored, &channel), &fields(&wanted, &channel));
     let others = changes.into_iter().map(|change| Over {
-        field: label(change.field),
+        field: label(change.field).to_owned(),
         from: value(change.from),
         to: value(change.to),
     });

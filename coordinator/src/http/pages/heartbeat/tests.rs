@@ -23,12 +23,7 @@ fn spec() -> HeartbeatSpec {
         labels: Some(BTreeMap::from([("team".to_owned(), "data".to_owned())])),
         ..HeartbeatDraft::default()
     };
-    let nothing_known = Known {
-        regions: None,
-        channels: None,
-        addresses: None,
-    };
-    draft.check(&nothing_known).unwrap()
+    draft.check(&Known::default()).unwrap()
 }
 
 fn heartbeat(key: &SecretKey) -> Heartbeat {
@@ -114,6 +109,7 @@ fn read(view: View, pings: Vec<Ping>, bodies: Vec<Option<Bytes>>) -> Read {
         pings,
         bodies,
         incidents: Vec::new(),
+        uptime: Vec::new(),
     }
 }
 
@@ -237,7 +233,7 @@ fn a_finished_run_is_drawn_once_and_one_that_never_ended_stands_out() {
     let open = OpenRun {
         rid: None,
         n: 5,
-        unheard: false,
+        end_may_be_lost: false,
         told: false,
         started: pings[0].at,
         spared: Duration::ZERO,

@@ -4,7 +4,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use vigilmon_common::heartbeat::{BODY_KEPT_MAX, Signal};
 
-use super::scene::{Answer, PATIENCE, Scene};
+use crate::http::testkit::{Answer, PATIENCE, Scene};
 
 #[tokio::test]
 async fn a_body_is_kept_whatever_it_calls_itself() {

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 use vigilmon_common::heartbeat::{HeartbeatDraft, HeartbeatStatus};
 use vigilmon_runtime::clock::by_timers;
 
-use super::scene::{Answer, PATIENCE, PLACES, Scene};
+use crate::http::testkit::{Answer, PATIENCE, PLACES, Scene};
 
 async fn whole(stream: &mut TcpStream) -> String {
     let mut text = String::new();
@@ -96,7 +96,7 @@ async fn more_clients_than_places_are_all_served() {
 }
 
 #[tokio::test]
-async fn a_ping_that_knocks_while_every_place_is_taken_is_no_miss() {
+async fn a_ping_that_waits_while_the_connection_limit_is_reached_is_no_miss() {
     let scene = Scene::start().await;
     let every = Duration::from_secs(1);
     let draft = HeartbeatDraft {
@@ -115,7 +115,7 @@ async fn a_ping_that_knocks_while_every_place_is_taken_is_no_miss() {
         tokio::task::yield_now().await;
     }
     let since = by_timers();
-    let knocks = scene.ask("GET", &path);
+    let waits = scene.ask("GET", &path);
     let full = async {
         let status = async || {
             let views = scene.engine.heartbeat_views(Some(vec![made.id])).await;
@@ -127,7 +127,7 @@ async fn a_ping_that_knocks_while_every_place_is_taken_is_no_miss() {
         }
         idle.clear();
     };
-    let (answer, ()) = tokio::join!(knocks, full);
+    let (answer, ()) = tokio::join!(waits, full);
     assert_eq!(answer.status, 200);
     assert!(
         scene.engine.incidents(false).is_empty(),

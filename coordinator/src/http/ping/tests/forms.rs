@@ -3,8 +3,8 @@
 use vigilmon_common::heartbeat::{HeartbeatDraft, Method, Signal};
 use vigilmon_runtime::random;
 
-use super::scene::Scene;
 use crate::engine::Actor;
+use crate::http::testkit::Scene;
 use crate::token;
 
 #[tokio::test]

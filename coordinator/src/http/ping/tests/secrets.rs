@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use tracing_subscriber::fmt::MakeWriter;
 
-use super::scene::Scene;
 use crate::engine::Actor;
+use crate::http::testkit::Scene;
 use crate::token;
 
 /// What was logged.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::Schedule;
 use vigilmon_common::name::Name;
 
-use super::scene::Scene;
 use crate::engine::{Actor, CREATED_BY, CREATED_BY_SLUG_MAX};
+use crate::http::testkit::Scene;
 use crate::token;
 
 async fn project_key(scene: &Scene) -> String {

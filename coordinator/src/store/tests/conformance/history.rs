@@ -254,6 +254,7 @@ async fn days_are_dropped_whole(bed: &mut Bed) {
         .seal(HistoryNo(1), DAY_START + DAY * 9)
         .await
         .unwrap();
+    bed.summarise(DAY_START + DAY * 9).await;
     bed.stores
         .history
         .drop_before(DAY_START + DAY * 2 + DAY / 2)

@@ -1,8 +1,10 @@
 //! One suite for all engines: the same calls have the same answers, before and after a reopen.
 
 mod history;
+mod marks;
 mod pings;
 mod state;
+mod summaries;
 
 /// Each test on each engine.
 macro_rules! on_every_engine {

@@ -45,6 +45,9 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
         Change::PutRow(Box::new(samples::row(1))),
         Change::PutChannel(Box::new(samples::channel(1))),
         Change::PutRoute(Box::new(samples::route(1))),
+        Change::PutStatusPage(Box::new(samples::status_page(1))),
+        Change::PutPost(samples::status_page(1).id, Box::new(samples::post(1))),
+        Change::PutPost(samples::status_page(1).id, Box::new(samples::post(2))),
         Change::PutRegion(samples::region_record(1)),
         Change::PutAgent(samples::agent(1)),
         Change::PutAgentToken(samples::agent_token(1)),
@@ -66,6 +69,9 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert_eq!(state.channels[&channel.id], channel);
     let route = samples::route(1);
     assert_eq!(state.routes[&route.id], route);
+    let page = samples::status_page(1);
+    assert_eq!(state.status_pages[&page.id], page);
+    assert_eq!(state.posts[&(page.id, 2)], samples::post(2));
     assert_eq!(
         state.regions[&samples::region(1)],
         samples::region_record(1)
@@ -83,6 +89,8 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
         Change::RemoveRow(1),
         Change::RemoveChannel(channel.id),
         Change::RemoveRoute(route.id),
+        Change::RemovePost(page.id, 1),
+        Change::RemoveStatusPage(page.id),
         Change::RemoveRegion(samples::region(1)),
         Change::RemoveAgent(samples::agent_id(1)),
         Change::RemoveAgentToken(agent_token.id),
@@ -95,6 +103,12 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert_eq!(state.monitors.len(), 1);
     assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
+    assert!(state.status_pages.is_empty());
+    assert_eq!(
+        state.posts.len(),
+        1,
+        "the other post stays until it is removed"
+    );
     assert!(state.agents.is_empty() && state.agent_tokens.is_empty());
     assert!(state.api_tokens.is_empty());
     assert_eq!(state.epoch, Epoch::from_bytes([1; 16]));

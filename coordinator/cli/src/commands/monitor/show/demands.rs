@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
+use vigilmon_proto::v1::check_kind::Kind;
 
 use crate::format;
 
@@ -20,23 +21,51 @@ pub(super) fn words(http: &v1::HttpSpec) -> Vec<String> {
     said.extend(quoted("matches", &http.matches));
     let json = http.json.iter();
     said.extend(json.map(|demand| format!("json {}", printable(demand))));
-    if let Some(limit) = &http.max_latency {
-        said.push(format!("within {}", format::span_text(Some(limit))));
-    }
-    for (limit, word) in http
-        .degraded_latency
-        .iter()
-        .zip(["degraded", "critically so"])
-    {
-        said.push(format!("{word} above {}", format::span_text(Some(limit))));
-    }
+    said.extend(limits(http.max_latency.as_ref(), &http.degraded_latency));
     said
+}
+
+/// The same of a kind that is younger than `http`.
+pub(super) fn words_of_check(check: &v1::CheckKind) -> Vec<String> {
+    let (what, over_tls, more) = match &check.kind {
+        Some(Kind::Tcp(tcp)) => ("a connection".to_owned(), tcp.over_tls, tcp.expect.as_str()),
+        Some(Kind::Tls(_)) => ("a handshake".to_owned(), true, ""),
+        Some(Kind::Ping(ping)) => (format!("at most {} loss", ping.max_loss), false, ""),
+        Some(Kind::Dns(dns)) => {
+            let answers = dns.answers.iter().map(|answer| printable(answer));
+            let demands = std::iter::once(rcode(dns).to_owned()).chain(answers);
+            (demands.collect::<Vec<_>>().join(", "), false, "")
+        }
+        Some(Kind::Grpc(grpc)) => ("SERVING".to_owned(), grpc.over_tls, ""),
+        None => return Vec::new(),
+    };
+    let mut said = vec![what];
+    if over_tls {
+        let certificate = if check.insecure { "any" } else { "a valid" };
+        said.push(format!("over TLS with {certificate} certificate"));
+    }
+    if !more.is_empty() {
+        said.push(format!("answers \"{more}\""));
+    }
+    said.extend(limits(check.max_latency.as_ref(), &check.degraded_latency));
+    said
+}
+
+/// How long an answer may take.
+fn limits(
+    max: Option<&prost_types::Duration>,
+    degraded: &[prost_types::Duration],
+) -> impl Iterator<Item = String> {
+    let max = max.map(|limit| format!("within {}", format::span_text(Some(limit))));
+    let degraded = degraded.iter().zip(["degraded", "critically so"]);
+    let degraded =
+        degraded.map(|(limit, word)| format!("{word} above {}", format::span_text(Some(limit))));
+    max.into_iter().chain(degraded)
 }
 
 /// What is asked and demanded, for scripts; `url` as it may be shown.
 pub(super) fn json(http: &v1::HttpSpec, url: &str) -> Value {
     let headers = http.expect_headers.iter().map(|header| &header.name);
-    let degraded = http.degraded_latency.iter();
     json!({
         "url": url,
         "method": http.method,
@@ -47,16 +76,82 @@ pub(super) fn json(http: &v1::HttpSpec, url: &str) -> Value {
         "json": http.json,
         "expect_headers": headers.collect::<Vec<_>>(),
         "max_latency_ms": millis(http.max_latency.as_ref()),
-        "degraded_latency_ms": degraded.map(|limit| millis(Some(limit))).collect::<Value>(),
+        "degraded_latency_ms": all_millis(&http.degraded_latency),
         "follow_redirects": http.follow_redirects,
         "insecure": http.insecure,
-        "ip": match v1::IpVersion::try_from(http.ip) {
-            Ok(v1::IpVersion::IpVersion4) => "4",
-            Ok(v1::IpVersion::IpVersion6) => "6",
-            _ => "any",
-        },
+        "ip": ip(http.ip),
         "connect_to": format::text(&http.connect_to),
+        "cert_warn_days": days(&http.cert_warn),
+        "tls_ca": !http.tls_ca.is_empty(),
+        "client_cert": !http.client_cert.is_empty(),
     })
+}
+
+/// The same of a kind that is younger than `http`; not what is sent, which may hold a password.
+pub(super) fn json_of_check(check: &v1::CheckKind) -> Value {
+    let mut value = match &check.kind {
+        Some(Kind::Tcp(tcp)) => json!({
+            "address": tcp.address,
+            "over_tls": tcp.over_tls,
+            "expect": format::text(&tcp.expect),
+        }),
+        Some(Kind::Tls(tls)) => json!({ "address": tls.address }),
+        Some(Kind::Ping(ping)) => json!({
+            "host": ping.host,
+            "packets": ping.packets,
+            "max_loss_percent": ping.max_loss.trim_end_matches('%').parse::<u8>().ok(),
+        }),
+        Some(Kind::Dns(dns)) => json!({
+            "name": dns.name,
+            "record": dns.record().as_str_name().trim_start_matches("DNS_RECORD_"),
+            "server": format::text(&dns.server),
+            "transport": match dns.transport() {
+                v1::DnsTransport::Unspecified => "udp",
+                v1::DnsTransport::Tcp => "tcp",
+            },
+            "answers": dns.answers,
+            "rcode": rcode(dns),
+        }),
+        Some(Kind::Grpc(grpc)) => json!({
+            "address": grpc.address,
+            "over_tls": grpc.over_tls,
+            "service": format::text(&grpc.service),
+        }),
+        None => json!({}),
+    };
+    value["max_latency_ms"] = millis(check.max_latency.as_ref());
+    value["degraded_latency_ms"] = all_millis(&check.degraded_latency);
+    value["ip"] = json!(ip(check.ip));
+    if !matches!(check.kind, Some(Kind::Ping(_) | Kind::Dns(_))) {
+        value["insecure"] = json!(check.insecure);
+        value["cert_warn_days"] = days(&check.cert_warn);
+        value["tls_ca"] = json!(!check.tls_ca.is_empty());
+        value["client_cert"] = json!(!check.client_cert.is_empty());
+        value["connect_to"] = format::text(&check.connect_to);
+    }
+    value
+}
+
+/// The response code that is expected, as users write it.
+fn rcode(dns: &v1::DnsCheck) -> &'static str {
+    dns.rcode().as_str_name().trim_start_matches("DNS_RCODE_")
+}
+
+fn ip(version: i32) -> &'static str {
+    match v1::IpVersion::try_from(version) {
+        Ok(v1::IpVersion::IpVersion4) => "4",
+        Ok(v1::IpVersion::IpVersion6) => "6",
+        _ => "any",
+    }
+}
+
+fn days(spans: &[prost_types::Duration]) -> Value {
+    let days = spans.iter().map(|span| span.seconds as f64 / 86_400.0);
+    days.collect()
+}
+
+fn all_millis(spans: &[prost_types::Duration]) -> Value {
+    spans.iter().map(|span| millis(Some(span))).collect()
 }
 
 /// Milliseconds as JSON has them: whole where they are.

@@ -131,7 +131,7 @@ fn who_comes_too_late_sees_what_saving_would_change() {
     let over = over(&heartbeat.spec, &draft, &Directory::default());
     let said: Vec<_> = over
         .iter()
-        .map(|one| (one.field, one.from.as_str(), one.to.as_str()))
+        .map(|one| (one.field.as_str(), one.from.as_str(), one.to.as_str()))
         .collect();
     let wanted = [
         ("Name", "nightly-backup", "nightly"),

@@ -1,0 +1,227 @@
+//! Certificates of servers: from when to when one is valid, and how long before its end people are
+//! warned.
+//!
+//! A certificate is renewed some time before it ends: of 90 days with 30 left, of six with two. So the
+//! thresholds that hold where a user says nothing are never more than a quarter of its lifetime:
+//! who renews in time hears nothing.
+
+use std::time::Duration;
+
+use crate::duration;
+use crate::problem::Problems;
+use crate::time::Time;
+
+const DAY: Duration = Duration::from_secs(24 * 3_600);
+/// The thresholds where the user says nothing, the longest first.
+const WARN_DEFAULT: [Duration; 3] = [
+    Duration::from_secs(30 * 24 * 3_600),
+    Duration::from_secs(14 * 24 * 3_600),
+    Duration::from_secs(7 * 24 * 3_600),
+];
+/// Most thresholds.
+const WARN_MAX: usize = 10;
+/// The shortest threshold.
+const WARN_MIN: Duration = Duration::from_secs(60);
+
+/// From when to when a certificate is valid.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub struct Validity {
+    /// Its end. First, so that of several the one that ends first is the least.
+    pub not_after: Time,
+    /// Its beginning.
+    pub not_before: Time,
+}
+
+/// The whole days until a certificate ends.
+#[must_use]
+pub fn days_left(not_after: Time, now: Time) -> u64 {
+    not_after.since(now).as_secs() / DAY.as_secs()
+}
+
+/// What a warning says of a certificate: `expires in 13 days`.
+#[must_use]
+pub fn expires_in(not_after: Time, now: Time) -> String {
+    match days_left(not_after, now) {
+        0 => "expires within a day".to_owned(),
+        1 => "expires in 1 day".to_owned(),
+        days => format!("expires in {days} days"),
+    }
+}
+
+/// How long a certificate is valid, for people: `until 2026-03-14, 13 days left`.
+#[must_use]
+pub fn valid_until(not_after: Time, now: Time) -> String {
+    let day: String = not_after.to_rfc3339().chars().take(10).collect();
+    if not_after <= now {
+        return format!("expired on {day}");
+    }
+    match days_left(not_after, now) {
+        0 => format!("until {day}, less than a day left"),
+        1 => format!("until {day}, 1 day left"),
+        days => format!("until {day}, {days} days left"),
+    }
+}
+
+/// How long before the end of a certificate people are warned.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct ExpiryWarnings(Option<Vec<Duration>>);
+
+impl ExpiryWarnings {
+    /// Takes what a user gives: nothing for the default, `0s` alone for no warning.
+    pub fn check(field: &str, given: Option<&[Duration]>, problems: &mut Problems) -> Self {
+        let Some(given) = given.filter(|given| !given.is_empty()) else {
+            return Self::default();
+        };
+        if given == [Duration::ZERO] {
+            return Self(Some(Vec::new()));
+        }
+        for span in given.iter().filter(|span| **span < WARN_MIN) {
+            let message = format!("{} is too short a notice", duration::format(*span));
+            let remedy = "write days, such as 30d,7d; `0s` alone warns of none";
+            problems.add(field, message, remedy);
+        }
+        if given.len() > WARN_MAX {
+            let message = format!("{} thresholds are too many", given.len());
+            problems.add(field, message, format!("give at most {WARN_MAX}"));
+        }
+        let mut thresholds = given.to_vec();
+        thresholds.sort_unstable_by(|a, b| b.cmp(a));
+        thresholds.dedup();
+        Self(Some(thresholds))
+    }
+
+    /// What a user gave, the longest first: nothing for the default, zero alone for no warning.
+    #[must_use]
+    pub fn given(&self) -> Vec<Duration> {
+        match self.0.as_deref() {
+            None => Vec::new(),
+            Some([]) => vec![Duration::ZERO],
+            Some(thresholds) => thresholds.to_vec(),
+        }
+    }
+
+    /// The shortest threshold that is reached; `None` while the end is further away than any, and once
+    /// it has come: then the checks fail.
+    #[must_use]
+    pub fn reached(&self, certificate: Validity, now: Time) -> Option<Duration> {
+        let left = certificate.not_after.since(now);
+        let reached = self.thresholds(certificate).filter(|at| left <= *at);
+        reached.min().filter(|_| !left.is_zero())
+    }
+
+    /// When the next threshold is reached.
+    #[must_use]
+    pub fn next(&self, certificate: Validity, now: Time) -> Option<Time> {
+        let times = self.thresholds(certificate);
+        let times = times.map(|threshold| certificate.not_after - threshold);
+        times.filter(|at| *at > now).min()
+    }
+
+    fn thresholds(&self, certificate: Validity) -> impl Iterator<Item = Duration> + '_ {
+        let quarter = certificate.not_after.since(certificate.not_before) / 4;
+        let (given, most) = match &self.0 {
+            Some(given) => (given.as_slice(), Duration::MAX),
+            None => (&WARN_DEFAULT[..], quarter),
+        };
+        given.iter().map(move |threshold| (*threshold).min(most))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: Time = Time::from_millis(1_800_000_000_000);
+
+    fn certificate(days: u32) -> Validity {
+        Validity {
+            not_before: START,
+            not_after: START + DAY * days,
+        }
+    }
+
+    fn warned(warnings: &ExpiryWarnings, days: u32) -> Vec<(u64, f64)> {
+        let certificate = certificate(days);
+        let mut warned = Vec::new();
+        let mut now = START;
+        while let Some(next) = warnings.next(certificate, now) {
+            assert_eq!(
+                warnings.reached(certificate, next - Duration::from_millis(1)),
+                {
+                    let before = warned.last();
+                    before.map(|(_, threshold): &(u64, f64)| {
+                        Duration::from_secs_f64(threshold * 86_400.0)
+                    })
+                }
+            );
+            let threshold = warnings
+                .reached(certificate, next)
+                .expect("it is reached now");
+            warned.push((
+                days_left(certificate.not_after, next),
+                threshold.as_secs_f64() / 86_400.0,
+            ));
+            now = next;
+        }
+        warned
+    }
+
+    fn given(days: &[u32]) -> ExpiryWarnings {
+        let mut problems = Problems::none();
+        let given: Vec<Duration> = days.iter().map(|days| DAY * *days).collect();
+        let warnings = ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+        assert_eq!(problems.or(()), Ok(()));
+        warnings
+    }
+
+    #[test]
+    fn who_renews_with_a_third_left_hears_nothing() {
+        let default = ExpiryWarnings::default();
+        assert_eq!(warned(&default, 365), [(30, 30.0), (14, 14.0), (7, 7.0)]);
+        assert_eq!(warned(&default, 90), [(22, 22.5), (14, 14.0), (7, 7.0)]);
+        assert_eq!(warned(&default, 6), [(1, 1.5)]);
+        for days in [6, 45, 90, 200, 398] {
+            let certificate = certificate(days);
+            let renewed = certificate.not_after - DAY * days / 3;
+            assert_eq!(default.reached(certificate, renewed), None, "{days} days");
+        }
+    }
+
+    #[test]
+    fn what_a_user_says_holds_as_it_is() {
+        assert_eq!(warned(&given(&[3, 60]), 90), [(60, 60.0), (3, 3.0)]);
+        assert_eq!(given(&[3, 60, 3]).given(), [DAY * 60, DAY * 3]);
+        assert!(warned(&given(&[0]), 90).is_empty());
+        assert_eq!(given(&[0]).given(), [Duration::ZERO]);
+        assert_eq!(given(&[]), ExpiryWarnings::default());
+    }
+
+    #[test]
+    fn a_certificate_that_has_ended_is_for_the_checks_to_tell() {
+        let certificate = certificate(90);
+        let default = ExpiryWarnings::default();
+        assert_eq!(default.reached(certificate, certificate.not_after), None);
+        assert_eq!(default.next(certificate, certificate.not_after), None);
+    }
+
+    #[test]
+    fn a_page_says_how_long_a_certificate_is_valid() {
+        let end = certificate(90).not_after;
+        for (left, said) in [
+            (DAY * 13 + DAY / 2, "until 2027-04-15, 13 days left"),
+            (DAY, "until 2027-04-15, 1 day left"),
+            (DAY / 2, "until 2027-04-15, less than a day left"),
+            (Duration::ZERO, "expired on 2027-04-15"),
+        ] {
+            assert_eq!(valid_until(end, end - left), said);
+        }
+    }
+
+    #[test]
+    fn a_notice_that_nobody_can_act_on_is_refused() {
+        let mut problems = Problems::none();
+        let given = [Duration::from_secs(30), Duration::ZERO];
+        ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+        assert_eq!(problems.as_slice().len(), 2);
+    }
+}

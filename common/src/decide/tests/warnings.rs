@@ -1,0 +1,268 @@
+//! What people hear of before it is an outage.
+
+use super::*;
+use crate::id::ChannelId;
+use crate::monitor::HttpSpec;
+use crate::monitor::http::DegradedLatency;
+use crate::warning::{Warning, WarningAbout};
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// Slow from 1 s on, and as bad as an outage from 3 s on.
+fn timed() -> Monitor {
+    let mut http = HttpSpec::to("https://api.example.com/health".parse().unwrap());
+    http.degraded_latency = Some(DegradedLatency {
+        warning: secs(1),
+        critical: Some(secs(3)),
+    });
+    let mut monitor = monitor(3);
+    monitor.spec.kind = Kind::Http(Box::new(http));
+    monitor
+}
+
+fn channel(n: u8) -> ChannelId {
+    ChannelId::from_bytes([n; 16])
+}
+
+impl World {
+    fn warnings(&mut self) -> Vec<Warning> {
+        let warnings = self.effects.drain(..).filter_map(|effect| match effect {
+            Effect::Warning(warning) => Some(*warning),
+            Effect::CheckNow(_) | Effect::Transition(_) | Effect::Status { .. } | Effect::Save => {
+                None
+            }
+        });
+        warnings.collect()
+    }
+
+    /// For so long every region sees the same.
+    fn seeing(&mut self, span: u64, outcome: &Outcome) -> Vec<Warning> {
+        let sees = vec![outcome.clone(); 3];
+        self.pass_seeing(secs(span), &sees);
+        self.warnings()
+    }
+
+    /// One that goes out is told to these channels, as the caller of the state does.
+    fn tell(&mut self, warning: &Warning, channels: &[u8]) {
+        self.state
+            .warned(warning, channels.iter().copied().map(channel));
+    }
+}
+
+#[test]
+fn a_slow_site_warns_once_and_clears_once() {
+    let mut world = World::up(timed());
+    let begun = world.seeing(600, &degraded());
+    let [warning] = &begun[..] else {
+        panic!("one warning: {begun:?}");
+    };
+    let about = WarningAbout::Degraded { threshold: secs(1) };
+    assert_eq!((warning.about, warning.seq), (about, 1));
+    assert_eq!(
+        warning.severity,
+        Severity::Warning,
+        "one below the monitor's"
+    );
+    assert_eq!(warning.reason.text, "took 1.2 s");
+    world.tell(warning, &[4, 2, 4]);
+    // Fast for a while, then slow again: the same warning goes on.
+    assert_eq!(world.seeing(120, &Outcome::Up), []);
+    assert_eq!(world.seeing(120, &degraded()), []);
+    let over = world.seeing(600, &Outcome::Up);
+    let [end] = &over[..] else {
+        panic!("one end: {over:?}");
+    };
+    assert!(matches!(end.about, WarningAbout::DegradedCleared { .. }));
+    assert_eq!((end.id, end.seq), (warning.id, 2));
+    assert_eq!(end.told, [channel(2), channel(4)]);
+    let again = world.seeing(120, &degraded());
+    assert_ne!(again[0].id, warning.id);
+}
+
+#[test]
+fn the_end_comes_after_five_intervals_and_at_least_a_minute() {
+    for (interval, least) in [(5, 60), (30, 150)] {
+        let mut monitor = timed();
+        monitor.spec.interval = secs(interval);
+        let mut world = World::up(monitor);
+        world.seeing(120, &degraded());
+        let fast = world.now;
+        while world.warnings().is_empty() {
+            world.seeing_once(&Outcome::Up);
+            assert!(world.now.since(fast) < secs(1000));
+        }
+        let took = world.now.since(fast).as_secs();
+        let slack = least..=least + 3 * interval;
+        assert!(slack.contains(&took), "{interval} s: after {took} s");
+    }
+}
+
+impl World {
+    fn seeing_once(&mut self, outcome: &Outcome) {
+        for r in 0..3 {
+            self.hear(r, outcome);
+        }
+        self.pass(self.monitor.spec.interval);
+    }
+}
+
+#[test]
+fn the_second_threshold_has_the_monitor_s_own_severity() {
+    let mut world = World::up(timed());
+    world.took = secs(2);
+    let first = world.seeing(120, &degraded());
+    world.took = secs(4);
+    let second = world.seeing(300, &degraded());
+    assert_eq!((first.len(), second.len()), (1, 1));
+    let about = WarningAbout::Degraded { threshold: secs(3) };
+    assert_eq!((second[0].about, second[0].seq), (about, 2));
+    assert_eq!(second[0].severity, Severity::Critical);
+    world.took = secs(2);
+    assert_eq!(world.seeing(300, &degraded()), [], "better is no news");
+    world.took = secs(0);
+    assert_eq!(world.seeing(600, &Outcome::Up).len(), 1);
+
+    let mut world = World::up(timed());
+    world.took = secs(4);
+    let at_once = world.seeing(120, &degraded());
+    assert_eq!(at_once.len(), 1);
+    assert_eq!(at_once[0].severity, Severity::Critical);
+}
+
+#[test]
+fn while_an_incident_is_open_neither_is_told() {
+    let mut world = World::up(timed());
+    assert_eq!(world.seeing(120, &degraded()).len(), 1);
+    assert_eq!(world.seeing(600, &down()), [], "the incident says more");
+    let after = world.seeing(600, &Outcome::Up);
+    assert_eq!(after.len(), 1, "a pair always");
+    assert!(matches!(
+        after[0].about,
+        WarningAbout::DegradedCleared { .. }
+    ));
+}
+
+#[test]
+fn a_pause_and_a_removal_are_an_end_too() {
+    let mut world = World::up(timed());
+    world.seeing(120, &degraded());
+    let mut removed = world.clone();
+    world.save(|monitor| monitor.paused = true);
+    let paused = world.warnings();
+    removed.on(Input::Removed).unwrap();
+    let removed = removed.warnings();
+    let codes = [&paused, &removed].map(|ends| (ends.len(), ends[0].reason.code));
+    let expected = [ReasonCode::MonitorPaused, ReasonCode::MonitorRemoved];
+    assert_eq!(codes, expected.map(|code| (1, code)));
+}
+
+#[test]
+fn a_restart_repeats_nothing_and_forgets_no_end() {
+    let mut world = World::up(timed());
+    world.certificate = Some(certificate(13));
+    let told = world.seeing(120, &degraded());
+    assert_eq!(told.len(), 2, "slow, and a certificate that ends soon");
+    world.restart();
+    for r in 0..3 {
+        world.set_status(r, AgentStatus::Connected);
+    }
+    assert_eq!(world.seeing(300, &degraded()), []);
+    assert_eq!(world.seeing(600, &Outcome::Up).len(), 1);
+}
+
+/// Of a year, with so many days left when a world begins.
+fn certificate(days: u32) -> Validity {
+    let not_after = Time::from_secs(BEGIN) + DAY * days + secs(3600);
+    Validity {
+        not_after,
+        not_before: not_after - DAY * 365,
+    }
+}
+
+#[test]
+fn a_certificate_warns_once_a_threshold_whichever_region_sees_it() {
+    let mut monitor = monitor(3);
+    monitor.spec.interval = secs(6 * 3600);
+    let mut world = World::up(monitor);
+    world.certificate = Some(certificate(40));
+    let mut days = Vec::new();
+    for _ in 0..41 {
+        for warning in world.seeing(86_400, &Outcome::Up) {
+            let WarningAbout::CertificateExpiring { threshold, .. } = warning.about else {
+                panic!("{warning:?}");
+            };
+            days.push((threshold.as_secs() / 86_400, warning.reason.text));
+        }
+    }
+    let said = |days: u64| format!("the certificate expires in {days} days");
+    // Seen at the next check after the threshold.
+    let expected = [(30, said(29)), (14, said(13)), (7, said(6))];
+    assert_eq!(days, expected);
+    let view = world.state.view(world.now);
+    assert_eq!(view.certificate_expires_at, Some(certificate(40).not_after));
+}
+
+#[test]
+fn of_thresholds_that_are_passed_at_once_only_the_shortest_is_told() {
+    let mut world = World::up(monitor(3));
+    world.certificate = Some(certificate(3));
+    let told = world.seeing(60, &Outcome::Up);
+    let [warning] = &told[..] else {
+        panic!("{told:?}");
+    };
+    assert!(matches!(
+        warning.about,
+        WarningAbout::CertificateExpiring { threshold, .. } if threshold == DAY * 7
+    ));
+}
+
+/// An agent that was cut off sends what it saw meanwhile.
+#[test]
+fn a_result_that_comes_late_warns_of_no_certificate() {
+    let mut world = World::up(monitor(3));
+    world.pass(secs(3600));
+    world.certificate = Some(certificate(3));
+    let started = world.now - secs(1800);
+    world.hear_run(agent(0, 0), started, Run::Slot(started), &Outcome::Up);
+    assert_eq!(world.warnings(), []);
+    world.hear(0, &Outcome::Up);
+    assert_eq!(world.warnings().len(), 1);
+}
+
+#[test]
+fn servers_that_differ_for_hours_after_a_renewal_repeat_nothing() {
+    let mut world = World::up(monitor(3));
+    let mut told = Vec::new();
+    for round in 0..20 {
+        world.certificate = Some(certificate(if round % 2 == 0 { 5 } else { 365 }));
+        told.extend(world.seeing(30, &Outcome::Up));
+    }
+    assert_eq!(told.len(), 1);
+}
+
+#[test]
+fn a_new_threshold_counts_from_the_next_check() {
+    let mut world = World::up(monitor(3));
+    world.certificate = Some(certificate(50));
+    assert_eq!(world.seeing(60, &Outcome::Up), []);
+    world.save(|monitor| {
+        let mut problems = crate::problem::Problems::none();
+        let mut http = monitor.spec.kind.http().unwrap().clone();
+        let given = [DAY * 60];
+        http.cert_warn =
+            crate::certificate::ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+        monitor.spec.kind = Kind::Http(Box::new(http));
+    });
+    assert_eq!(world.seeing(60, &Outcome::Up).len(), 1);
+}
+
+#[test]
+fn who_takes_every_certificate_is_warned_of_none_unless_that_is_asked_for() {
+    let mut insecure = monitor(3);
+    let mut http = insecure.spec.kind.http().unwrap().clone();
+    http.insecure = true;
+    insecure.spec.kind = Kind::Http(Box::new(http));
+    let mut world = World::up(insecure);
+    world.certificate = Some(certificate(3));
+    assert_eq!(world.seeing(60, &Outcome::Up), []);
+}

@@ -1,0 +1,201 @@
+//! Warnings: what people hear of a monitor before it is an outage.
+//!
+//! # Slow answers
+//! - Told when the status turns Degraded, and once more when enough regions pass the second threshold.
+//! - Their end is told after [`CLEAR_INTERVALS`] without them, at least [`CLEAR_MIN`]: a site that is slow
+//!   now and then warns once. Pausing or removing the monitor is an end too.
+//! - Neither is told while an incident is open: that says more. What is due then waits for its end.
+//!
+//! # Certificates
+//! - Each result over TLS brings its dates. One message for each certificate and threshold, whichever
+//!   region or server shows it; of several thresholds that are reached at once only the shortest is told.
+//!
+//! Votes, status and uptime stay as they are.
+
+use std::time::Duration;
+
+use super::{Activity, Effect, MonitorState, Status};
+use crate::certificate::{self, Validity};
+use crate::duration;
+use crate::id::ChannelId;
+use crate::identity;
+use crate::outcome::{Reason, ReasonCode};
+use crate::time::Time;
+use crate::warning::{DegradedWarning, Warning, WarningAbout};
+
+/// So many intervals without slow answers are their end.
+const CLEAR_INTERVALS: u32 = 5;
+/// The end of slow answers takes at least this long.
+const CLEAR_MIN: Duration = Duration::from_secs(60);
+
+impl MonitorState {
+    /// The channels that a warning was told to, before it is committed: they hear of its end.
+    pub fn warned(&mut self, warning: &Warning, channels: impl IntoIterator<Item = ChannelId>) {
+        let open = self.durable.warned.degraded.as_mut();
+        if let Some(open) = open.filter(|open| open.id == warning.id) {
+            open.told.extend(channels);
+            open.told.sort_unstable();
+            open.told.dedup();
+        }
+    }
+
+    /// Warns of slow answers, or says that they are over.
+    pub(super) fn warn_of_latency(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        if self.activity != Activity::Active {
+            let (code, text) = match self.activity {
+                Activity::Removed => (ReasonCode::MonitorRemoved, "the monitor was removed"),
+                Activity::Paused | Activity::Active => {
+                    (ReasonCode::MonitorPaused, "the monitor was paused")
+                }
+            };
+            self.clear_degraded(now, Reason::new(code, text), now, effects);
+            return;
+        }
+        let has_incident = self.durable.incidents.open.is_some();
+        let is_warned = self.durable.warned.degraded.is_some();
+        match self.status {
+            Status::Degraded if !has_incident => {
+                self.fast_since = None;
+                self.warn_degraded(now, effects);
+            }
+            Status::Up if !has_incident && is_warned => {
+                let since = *self.fast_since.get_or_insert(now);
+                if now >= since + self.clears_after() {
+                    let reason = Reason::new(ReasonCode::Latency, "answers are fast enough again");
+                    self.clear_degraded(since, reason, now, effects);
+                }
+            }
+            Status::Up | Status::Degraded | Status::Down | Status::Unknown | Status::Paused => {
+                self.fast_since = None;
+            }
+        }
+    }
+
+    /// When the end of slow answers is due.
+    pub(super) fn degraded_clears_at(&self) -> Option<Time> {
+        Some(self.fast_since? + self.clears_after())
+    }
+
+    fn clears_after(&self) -> Duration {
+        (self.rules.interval * CLEAR_INTERVALS).max(CLEAR_MIN)
+    }
+
+    fn warn_degraded(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        let Some(limits) = self.rules.degraded_latency else {
+            return;
+        };
+        let is_critical = self.count.critical >= self.rules.quorum.required();
+        let (severity, threshold) = match limits.critical.filter(|_| is_critical) {
+            Some(critical) => (self.rules.severity, critical),
+            None => (self.rules.severity.lower(), limits.warning),
+        };
+        let known = self.durable.warned.degraded.take();
+        let mut open = known.unwrap_or_else(|| DegradedWarning {
+            id: identity::warning_id(self.epoch, self.id, "degraded", now, Duration::ZERO),
+            seq: 0,
+            since: now,
+            severity,
+            told: Vec::new(),
+        });
+        if open.seq == 0 || severity > open.severity {
+            open.seq += 1;
+            open.severity = severity;
+            let about = WarningAbout::Degraded { threshold };
+            let reason = self.newest_degraded().cloned();
+            let reason = reason.unwrap_or_else(|| {
+                let text = format!("slower than {}", duration::format(threshold));
+                Reason::new(ReasonCode::Latency, text)
+            });
+            effects.push(self.latency_warning(&open, about, reason, now));
+            self.unsaved = true;
+        }
+        self.durable.warned.degraded = Some(open);
+    }
+
+    fn clear_degraded(
+        &mut self,
+        ended: Time,
+        reason: Reason,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.fast_since = None;
+        let Some(mut open) = self.durable.warned.degraded.take() else {
+            return;
+        };
+        open.seq += 1;
+        let lasted = ended.since(open.since);
+        let about = WarningAbout::DegradedCleared { lasted };
+        effects.push(self.latency_warning(&open, about, reason, now));
+        self.unsaved = true;
+    }
+
+    fn latency_warning(
+        &self,
+        open: &DegradedWarning,
+        about: WarningAbout,
+        reason: Reason,
+        now: Time,
+    ) -> Effect {
+        Effect::Warning(Box::new(Warning {
+            id: open.id,
+            seq: open.seq,
+            about,
+            severity: open.severity,
+            at: now,
+            reason,
+            monitor: self.facts.clone(),
+            told: open.told.clone(),
+        }))
+    }
+
+    /// Takes the dates of the certificate that a voter saw. Nearly always nothing is due, and this is
+    /// two comparisons.
+    pub(super) fn certificate_seen(
+        &mut self,
+        voter: usize,
+        certificate: Validity,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        let voter = &mut self.voters[voter];
+        if voter.certificate == Some(certificate) && now < voter.certificate_due {
+            return;
+        }
+        voter.certificate = Some(certificate);
+        voter.certificate_due = Time::FAR_FUTURE;
+        let Some(warnings) = &self.rules.expiry_warnings else {
+            return;
+        };
+        if let Some(next) = warnings.next(certificate, now) {
+            voter.certificate_due = next;
+        }
+        let expires_at = certificate.not_after;
+        let Some(threshold) = warnings.reached(certificate, now) else {
+            return;
+        };
+        if self.durable.warned.has_told(expires_at, threshold) {
+            return;
+        }
+        self.durable.warned.tell(expires_at, threshold);
+        let id = identity::warning_id(self.epoch, self.id, "certificate", expires_at, threshold);
+        let expires = certificate::expires_in(expires_at, now);
+        effects.push(Effect::Warning(Box::new(Warning {
+            id,
+            seq: 1,
+            about: WarningAbout::CertificateExpiring {
+                expires_at,
+                threshold,
+            },
+            severity: self.rules.severity.lower(),
+            at: now,
+            reason: Reason::new(
+                ReasonCode::CertificateExpiring,
+                format!("the certificate {expires}"),
+            ),
+            monitor: self.facts.clone(),
+            told: Vec::new(),
+        })));
+        effects.push(Effect::Save);
+    }
+}

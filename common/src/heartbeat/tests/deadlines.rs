@@ -1,0 +1,51 @@
+//! A deadline fires a second after it was found to be over.
+
+use super::*;
+
+const BEGIN: Time = Time::from_secs(1_000);
+const MILLI: Duration = Duration::from_millis(1);
+
+fn id(n: u8) -> MonitorId {
+    MonitorId::from_bytes([n; 16])
+}
+
+#[test]
+fn the_first_deadline_is_found_of_any_number() {
+    let mut deadlines = Deadlines::new();
+    assert_eq!(deadlines.first(), None);
+    for n in 1..=9 {
+        deadlines.set(id(n), Some(Time::from_secs(i64::from(100 - n))));
+    }
+    assert_eq!(deadlines.first(), Some(Time::from_secs(91)));
+    deadlines.set(id(9), Some(Time::from_secs(500)));
+    assert_eq!(deadlines.first(), Some(Time::from_secs(92)));
+    deadlines.set(id(8), None);
+    deadlines.set(id(8), None);
+    assert_eq!(deadlines.first(), Some(Time::from_secs(93)));
+}
+
+#[test]
+fn a_deadline_fires_a_second_after_it_was_found_and_is_judged_as_of_then() {
+    for late in [MILLI, secs(5), hours(3)] {
+        let mut deadlines = Deadlines::new();
+        deadlines.set(id(1), Some(BEGIN));
+        assert_eq!(deadlines.due(BEGIN), None, "in time to the millisecond");
+        let found = BEGIN + late;
+        assert_eq!(deadlines.due(found), None);
+        assert_eq!(deadlines.first(), Some(found + FIRES_AFTER));
+        assert_eq!(deadlines.due(found + FIRES_AFTER), None);
+        let read_by = found + FIRES_AFTER + MILLI;
+        let due = Due {
+            heartbeat: id(1),
+            found,
+            read_by,
+        };
+        assert_eq!(deadlines.due(read_by), Some(due));
+        // A ping that was read by then holds it up; one that is read later does not.
+        deadlines.look_again(id(1), read_by + secs(1));
+        assert_eq!(deadlines.due(read_by + secs(1)), None);
+        assert_eq!(deadlines.due(read_by + secs(2)), Some(due));
+        deadlines.set(id(1), Some(BEGIN + late + mins(1)));
+        assert_eq!(deadlines.due(read_by + secs(2)), None, "another deadline");
+    }
+}

@@ -1,0 +1,416 @@
+//! Where a server listens, as people write it or paste it.
+//!
+//! | given                            | understood as                                  |
+//! |----------------------------------|------------------------------------------------|
+//! | `db.internal:5432`               | itself                                         |
+//! | ` db.internal : 5432 `, `db 5432` | without the blanks                             |
+//! | `[2001:db8::1]:22`               | itself; without brackets nobody can tell a port |
+//! | `tcp://db:5432/`                 | `db:5432`                                      |
+//! | `postgres://me:secret@db/shop`   | `db:5432`: neither user nor database is kept   |
+//! | `bücher.example:443`             | `xn--bcher-kva.example:443`                    |
+
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
+
+use url::Host;
+
+use super::options::check_host;
+use crate::address::AddressPolicy;
+use crate::heartbeat::is_pasted;
+use crate::monitor::draft::bounds::cut;
+use crate::problem::Problems;
+use crate::redact;
+use crate::text::Lookalike;
+
+/// Longest text that is read, in bytes. A name has 253 at most; connection strings are longer.
+const ADDRESS_MAX: usize = 2048;
+/// Longest name, and longest part of one, in bytes (RFC 1035, section 2.3.4).
+const NAME_MAX: usize = 253;
+const LABEL_MAX: usize = 63;
+
+/// Ports of schemes, for URLs without one.
+const PORTS: [(&str, u16); 19] = [
+    ("http", 80),
+    ("https", 443),
+    ("postgres", 5432),
+    ("postgresql", 5432),
+    ("mysql", 3306),
+    ("mariadb", 3306),
+    ("redis", 6379),
+    ("rediss", 6379),
+    ("mongodb", 27017),
+    ("amqp", 5672),
+    ("amqps", 5671),
+    ("mqtt", 1883),
+    ("mqtts", 8883),
+    ("nats", 4222),
+    ("ldap", 389),
+    ("ldaps", 636),
+    ("smtp", 25),
+    ("smtps", 465),
+    ("ssh", 22),
+];
+
+/// A host: `db.internal`, `192.0.2.1`, `2001:db8::1`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct HostName {
+    host: Host,
+    /// As URLs write it.
+    text: String,
+}
+
+impl HostName {
+    /// A name in ASCII, or an address.
+    #[must_use]
+    pub fn host(&self) -> Host<&str> {
+        match &self.host {
+            Host::Domain(name) => Host::Domain(name),
+            Host::Ipv4(ip) => Host::Ipv4(*ip),
+            Host::Ipv6(ip) => Host::Ipv6(*ip),
+        }
+    }
+
+    /// As URLs write it: IPv6 addresses in brackets.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    /// The address, where it is one.
+    #[must_use]
+    pub const fn ip(&self) -> Option<IpAddr> {
+        match self.host {
+            Host::Domain(_) => None,
+            Host::Ipv4(ip) => Some(IpAddr::V4(ip)),
+            Host::Ipv6(ip) => Some(IpAddr::V6(ip)),
+        }
+    }
+
+    /// Takes what stands at a field of a draft: a host and nothing else.
+    pub(super) fn check(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<Self> {
+        let host = Self::alone(field, given.unwrap_or_default());
+        host.map_err(|refused| refused.note(field, problems)).ok()
+    }
+
+    fn alone(field: &str, given: &str) -> Result<Self, Refused> {
+        let remedy = "write it like example.com";
+        let Pasted {
+            shown, place, path, ..
+        } = Pasted::read(given, field, remedy)?;
+        let (host, port) = split(place);
+        let host = Self::parse(&host, &shown, remedy)?;
+        if port.is_some() || !matches!(path, "" | "/") {
+            let message = format!("`{shown}` has more than a {field}");
+            return Err(Refused::new(message, format!("write {host}")));
+        }
+        Ok(host)
+    }
+
+    fn parse(host: &str, shown: &str, remedy: &str) -> Result<Self, Refused> {
+        let no_host = |why: &dyn fmt::Display| {
+            let message = format!("`{}` names no host: {why}", cut(shown));
+            Refused::new(message, remedy)
+        };
+        let host = Host::parse(host).map_err(|error| no_host(&error))?;
+        if let Host::Domain(name) = &host {
+            let mut labels = name.strip_suffix('.').unwrap_or(name).split('.');
+            let is_known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_');
+            let is_label =
+                |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_known);
+            if name.len() > NAME_MAX || !labels.all(is_label) {
+                return Err(no_host(&"no name looks like this"));
+            }
+        }
+        Ok(Self {
+            text: host.to_string(),
+            host,
+        })
+    }
+}
+
+impl fmt::Display for HostName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.ip() {
+            Some(ip) => ip.fmt(f),
+            None => f.pad(&self.text),
+        }
+    }
+}
+
+/// A host and a port: `db.internal:5432`, `192.0.2.1:22`, `[2001:db8::1]:443`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct HostPort {
+    name: HostName,
+    port: u16,
+}
+
+impl HostPort {
+    /// The host: a name in ASCII, or an address.
+    #[must_use]
+    pub fn host(&self) -> Host<&str> {
+        self.name.host()
+    }
+
+    /// The host as URLs write it: IPv6 addresses in brackets.
+    #[must_use]
+    pub fn host_str(&self) -> &str {
+        self.name.as_str()
+    }
+
+    /// The port, from 1.
+    #[must_use]
+    pub const fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// The address, where the host is one.
+    #[must_use]
+    pub const fn ip(&self) -> Option<IpAddr> {
+        self.name.ip()
+    }
+
+    /// Takes the `address` of a draft. `policy` is `None` where nobody connects to the host itself.
+    pub(super) fn check(
+        given: Option<&str>,
+        policy: Option<&AddressPolicy>,
+        problems: &mut Problems,
+    ) -> Option<Self> {
+        const FIELD: &str = "address";
+        match Self::parse(given.unwrap_or_default()) {
+            Ok(address) => {
+                if let Some(policy) = policy {
+                    check_host(FIELD, &address.host(), policy, problems);
+                }
+                Some(address)
+            }
+            Err(refused) => {
+                refused.note(FIELD, problems);
+                None
+            }
+        }
+    }
+
+    fn parse(given: &str) -> Result<Self, Refused> {
+        let remedy = "write a host and its port, such as db.internal:5432";
+        let Pasted {
+            text,
+            shown,
+            scheme,
+            place,
+            path,
+        } = Pasted::read(given, "address", remedy)?;
+        let known = PORTS.iter().find(|(known, _)| *known == scheme);
+        let known = known.map(|(_, port)| *port);
+        let (host, port) = split(place);
+        let port = match port {
+            // A password that is not encoded may end up there.
+            Some(port) => read_port(&port, !text.contains('@'))?,
+            None => known.ok_or_else(|| no_port(&shown, &host))?,
+        };
+        if host.is_empty() {
+            let message = format!("`{shown}` names no host: nothing stands before the port");
+            return Err(Refused::new(message, remedy));
+        }
+        let name = HostName::parse(&host, &shown, remedy)?;
+        let address = Self { name, port };
+        // A database's name says nothing about its server, but a path on a web server is what people watch.
+        if matches!(scheme.as_str(), "" | "http" | "https") && !matches!(path, "" | "/") {
+            let message = format!("`{shown}` has more than a host and a port");
+            let remedy = format!(
+                "write {address}; --http watches what is behind a path, --service names a gRPC service"
+            );
+            return Err(Refused::new(message, remedy));
+        }
+        Ok(address)
+    }
+}
+
+/// What was pasted, taken apart.
+struct Pasted<'a> {
+    /// Without what only came along.
+    text: &'a str,
+    /// As an error may show it.
+    shown: String,
+    /// In lower case; empty where there is none.
+    scheme: String,
+    /// Host and port.
+    place: &'a str,
+    path: &'a str,
+}
+
+impl<'a> Pasted<'a> {
+    /// Reads what was given for `what`.
+    fn read(given: &'a str, what: &str, remedy: &str) -> Result<Self, Refused> {
+        let text = given.trim_matches(|c| is_pasted(c) || matches!(c, '<' | '>'));
+        if text.is_empty() {
+            return Err(Refused::new(format!("the {what} is missing"), remedy));
+        }
+        if text.len() > ADDRESS_MAX {
+            let message = format!("the {what} is {} bytes long", text.len());
+            return Err(Refused::new(message, remedy));
+        }
+        if let Some((at, unseen)) = Lookalike::first_unseen(text) {
+            let message = format!("the {what} has {unseen} as its character {}", at + 1);
+            return Err(Refused::new(message, unseen.remedy()));
+        }
+        let (scheme, rest) = match text.split_once("://") {
+            Some((scheme, rest)) => (scheme.trim().to_ascii_lowercase(), rest),
+            None => (String::new(), text),
+        };
+        let (place, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+        Ok(Self {
+            text,
+            shown: redact::url_like(text),
+            scheme,
+            place: place.rsplit_once('@').map_or(place, |(_, place)| place),
+            path,
+        })
+    }
+}
+
+/// Host and port as they stand there; an IPv6 address alone gets its brackets.
+fn split(place: &str) -> (String, Option<String>) {
+    let place = place.trim();
+    if place.parse::<Ipv6Addr>().is_ok() {
+        return (format!("[{place}]"), None);
+    }
+    let is_port = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+    let parts = match place.rsplit_once(':') {
+        // The colon of an address, not of a port.
+        Some((_, after)) if after.ends_with(']') => None,
+        Some(parts) => Some(parts),
+        // As `telnet` and `nc` take them.
+        None => place
+            .rsplit_once(char::is_whitespace)
+            .filter(|(_, port)| is_port(port)),
+    };
+    match parts {
+        Some((host, port)) => (host.trim().to_owned(), Some(port.trim().to_owned())),
+        None => (place.to_owned(), None),
+    }
+}
+
+fn read_port(text: &str, may_be_shown: bool) -> Result<u16, Refused> {
+    text.parse().ok().filter(|port| *port != 0).ok_or_else(|| {
+        let message = match text {
+            "" => "no port follows the `:`".to_owned(),
+            text if may_be_shown => format!("`{}` is no port", cut(text)),
+            _ => "what follows the `:` is no port".to_owned(),
+        };
+        Refused::new(message, "use a number from 1 to 65535")
+    })
+}
+
+fn no_port(shown: &str, host: &str) -> Refused {
+    let bare = host.trim_start_matches('[').trim_end_matches(']');
+    // `::1:6379` is an address by itself, and seldom meant as one.
+    let meant = bare.rsplit_once(':').filter(|(ip, port)| {
+        ip.parse::<Ipv6Addr>().is_ok() && port.parse::<u16>().is_ok_and(|port| port != 0)
+    });
+    let remedy = match meant {
+        Some((ip, port)) => format!("write [{ip}]:{port}, or {host}:PORT"),
+        None => format!("write {host}:PORT, such as {host}:443"),
+    };
+    Refused::new(format!("`{shown}` names no port"), cut(&remedy))
+}
+
+impl fmt::Display for HostPort {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host_str(), self.port)
+    }
+}
+
+/// Why a text is no address.
+#[derive(Debug)]
+struct Refused {
+    message: String,
+    remedy: String,
+}
+
+impl Refused {
+    fn new(message: impl Into<String>, remedy: impl Into<String>) -> Self {
+        Self {
+            message: message.into(),
+            remedy: remedy.into(),
+        }
+    }
+
+    fn note(self, field: &str, problems: &mut Problems) {
+        problems.add(field, self.message, self.remedy);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn refused(text: &str) -> String {
+        let Refused { message, remedy } = HostPort::parse(text).unwrap_err();
+        format!("{message}; {remedy}")
+    }
+
+    #[test]
+    fn addresses_are_understood_as_people_write_and_paste_them() {
+        for (given, understood) in [
+            ("db.internal:5432", "db.internal:5432"),
+            ("  db.internal : 5432\n", "db.internal:5432"),
+            ("db 5432", "db:5432"),
+            ("\"DB.Internal:5432\"", "db.internal:5432"),
+            ("192.0.2.1:22", "192.0.2.1:22"),
+            ("[2001:DB8::1]:22", "[2001:db8::1]:22"),
+            ("tcp://host:1/", "host:1"),
+            ("example.com:443/", "example.com:443"),
+            ("https://example.com", "example.com:443"),
+            ("https://example.com:8443/", "example.com:8443"),
+            ("postgres://me:p%40ss@db/shop?sslmode=require", "db:5432"),
+            ("redis://:hunter2@cache:6380/0", "cache:6380"),
+            ("git@example.com:22", "example.com:22"),
+            ("bücher.example:443", "xn--bcher-kva.example:443"),
+            ("_sip._tcp.example.com.:5060", "_sip._tcp.example.com.:5060"),
+        ] {
+            let address = HostPort::parse(given).unwrap_or_else(|e| panic!("{given}: {e:?}"));
+            assert_eq!(address.to_string(), understood);
+            assert_eq!(HostPort::parse(understood).unwrap(), address);
+        }
+    }
+
+    #[test]
+    fn a_message_says_what_is_missing_and_what_to_write() {
+        for (given, said) in [
+            ("", "the address is missing; write a host"),
+            ("db", "`db` names no port; write db:PORT"),
+            ("tcp://db", "`tcp://db` names no port; write db:PORT"),
+            ("2001:db8::1", "names no port; write [2001:db8::1]:PORT"),
+            ("[2001:db8::1]", "names no port; write [2001:db8::1]:PORT"),
+            (":5432", "`:5432` names no host: nothing stands before"),
+            ("db:", "no port follows the `:`; use a number"),
+            ("db:0", "`0` is no port"),
+            ("db:65536", "`65536` is no port"),
+            ("db:postgres", "`postgres` is no port"),
+            ("db,db2:5432", "names no host"),
+            ("a b:5432", "names no host"),
+            ("a..b:5432", "no name looks like this"),
+            ("example.com:80/health", "write example.com:80; --http"),
+            ("https://example.com/a", "write example.com:443; --http"),
+            ("exa\u{ad}mple.com:80", "a soft hyphen"),
+        ] {
+            let refused = refused(given);
+            assert!(refused.contains(said), "{given}: {refused}");
+        }
+        assert!(refused(&"a".repeat(5000)).contains("5000 bytes"));
+        assert!(refused(&format!("{}:80", "a".repeat(64))).contains("no name"));
+    }
+
+    #[test]
+    fn no_message_repeats_a_password() {
+        for given in [
+            "app://me:hunter2@db/shop",
+            "https://me:hunter2@db/shop",
+            "me:hunter2@:5432",
+            "redis://:hunter2/@cache:6379",
+        ] {
+            assert!(!refused(given).contains("hunter2"), "{given}");
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The kind `dns` of a draft.
+
+use std::net::IpAddr;
+
+use super::{Answer, ConnectTo, DnsSpec, PORT, Rcode, Record};
+use crate::address::AddressPolicy;
+use crate::monitor::draft::bounds::cut;
+use crate::monitor::kind::address::HostName;
+use crate::monitor::kind::options::{self, OptionsDraft, SpeaksTls};
+use crate::problem::{InvalidWord, Problems};
+
+/// Most answers that one monitor demands.
+const ANSWERS_MAX: usize = 32;
+
+/// The flags of kind `dns` as a user gives them. Empty texts and lists are as good as absent.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct DnsDraft {
+    /// `--dns NAME`, `dns.name`.
+    pub name: Option<String>,
+    /// `--record`.
+    pub record: Option<String>,
+    /// `--server IP[:PORT]`.
+    pub server: Option<String>,
+    /// `--transport udp|tcp`.
+    pub transport: Option<String>,
+    /// `--answer`.
+    pub answer: Option<Vec<String>>,
+    /// `--rcode`.
+    pub rcode: Option<String>,
+    /// What it shares with other kinds.
+    pub options: OptionsDraft,
+}
+
+impl DnsDraft {
+    /// Makes a specification, or says everything that is wrong, by the names below `dns`.
+    ///
+    /// # Errors
+    /// Something is malformed, out of bounds, or names an address that is denied.
+    pub fn check(&self, addresses: Option<&AddressPolicy>) -> Result<DnsSpec, Problems> {
+        let mut problems = Problems::none();
+        let record = word("record", self.record.as_deref(), &mut problems);
+        let name = self.check_name(record, &mut problems);
+        let options = self
+            .options
+            .check(SpeaksTls::Never, addresses, &mut problems);
+        let remedy = "write its IP address, with a port if it is not 53: 192.0.2.53:5353";
+        let server = self.server.as_deref();
+        let server = options::server(
+            "server",
+            remedy,
+            server,
+            options.ip,
+            addresses,
+            &mut problems,
+        );
+        let rcode = word("rcode", self.rcode.as_deref(), &mut problems).unwrap_or_default();
+        let spec = DnsSpec {
+            name: name.unwrap_or_default(),
+            server: server.map(|server| ConnectTo {
+                port: server.port.filter(|port| *port != PORT),
+                ..server
+            }),
+            transport: word("transport", self.transport.as_deref(), &mut problems)
+                .unwrap_or_default(),
+            // Without a type that is understood nobody can say what an answer to it may be.
+            answers: record
+                .map(|record| self.check_answers(record, &mut problems))
+                .unwrap_or_default(),
+            record: record.unwrap_or_default(),
+            rcode,
+            options,
+        };
+        if rcode != Rcode::NOERROR && !spec.answers.is_empty() {
+            let message = format!("an answer with {rcode} has no records");
+            problems.add("answer", message, "leave out `answer`, or `rcode`");
+        }
+        problems.or(spec)
+    }
+
+    fn check_name(&self, record: Option<Record>, problems: &mut Problems) -> Option<String> {
+        const FIELD: &str = "name";
+        let given = self.name.as_deref().unwrap_or_default().trim();
+        if given == "." {
+            return Some(given.to_owned());
+        }
+        let host = HostName::check(FIELD, Some(given), problems)?;
+        let Some(ip) = host.ip() else {
+            let name = host.as_str();
+            return Some(name.strip_suffix('.').unwrap_or(name).to_owned());
+        };
+        if record == Some(Record::Ptr) {
+            return Some(name_of(ip));
+        }
+        let message = format!("{ip} is an address, not a name");
+        let remedy = "write a name, or add --record PTR to ask for the name of the address";
+        problems.add(FIELD, message, remedy);
+        None
+    }
+
+    fn check_answers(&self, record: Record, problems: &mut Problems) -> Vec<Answer> {
+        const FIELD: &str = "answer";
+        let given = self.answer.as_deref().unwrap_or_default();
+        if given.len() > ANSWERS_MAX {
+            let message = format!("{} are too many", given.len());
+            problems.add(FIELD, message, format!("give at most {ANSWERS_MAX}"));
+        }
+        let mut answers: Vec<Answer> = Vec::with_capacity(given.len());
+        for text in given {
+            match Answer::parse(record, text) {
+                Some(answer) if answers.contains(&answer) => {}
+                Some(answer) => answers.push(answer),
+                None => {
+                    let message = format!("`{}` cannot be the data of {record} records", cut(text));
+                    problems.add(FIELD, message, format!("write {}", record.example()));
+                }
+            }
+        }
+        answers
+    }
+}
+
+/// The word that stands at a field; its default where there is none, nothing where it is wrong.
+fn word<T>(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<T>
+where
+    T: Default + std::str::FromStr<Err = InvalidWord>,
+{
+    let Some(text) = given.filter(|text| !text.trim().is_empty()) else {
+        return Some(T::default());
+    };
+    let refused = |error: InvalidWord| problems.add(field, error.to_string(), "");
+    text.parse().map_err(refused).ok()
+}
+
+/// The name under which the name of an address is kept (RFC 1035, section 3.5; RFC 3596, section 2.5).
+fn name_of(ip: IpAddr) -> String {
+    match ip {
+        IpAddr::V4(ip) => {
+            let [a, b, c, d] = ip.octets();
+            format!("{d}.{c}.{b}.{a}.in-addr.arpa")
+        }
+        IpAddr::V6(ip) => {
+            let digits = ip.octets().into_iter().rev();
+            let digits = digits.map(|byte| format!("{:x}.{:x}.", byte & 15, byte >> 4));
+            digits.collect::<String>() + "ip6.arpa"
+        }
+    }
+}

@@ -1,0 +1,451 @@
+//! Records of the DNS: their types, and their data in one form, so that what users write can be compared with what a
+//! name server answers.
+
+use std::fmt;
+use std::net::{Ipv4Addr, Ipv6Addr};
+use std::str::FromStr;
+
+use url::Host;
+
+use crate::problem::InvalidWord;
+
+/// A type of records that can be asked for.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub enum Record {
+    /// IPv4 addresses.
+    #[default]
+    A,
+    /// IPv6 addresses.
+    Aaaa,
+    /// Who may issue certificates.
+    Caa,
+    /// The name that this one stands for.
+    Cname,
+    /// Mail servers.
+    Mx,
+    /// Name servers.
+    Ns,
+    /// The name of an address.
+    Ptr,
+    /// The zone's serial number and times.
+    Soa,
+    /// Where a service is.
+    Srv,
+    /// Texts, such as SPF and DKIM.
+    Txt,
+}
+
+/// A field of a record's data.
+#[derive(Clone, Copy)]
+enum Part {
+    V4,
+    V6,
+    Name,
+    Number,
+    /// A word in any case.
+    Word,
+    /// Any text; takes the rest of a line.
+    Text,
+}
+
+impl Record {
+    /// Every type.
+    pub const ALL: [Self; 10] = [
+        Self::A,
+        Self::Aaaa,
+        Self::Caa,
+        Self::Cname,
+        Self::Mx,
+        Self::Ns,
+        Self::Ptr,
+        Self::Soa,
+        Self::Srv,
+        Self::Txt,
+    ];
+
+    /// The word for it in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::A => "A",
+            Self::Aaaa => "AAAA",
+            Self::Caa => "CAA",
+            Self::Cname => "CNAME",
+            Self::Mx => "MX",
+            Self::Ns => "NS",
+            Self::Ptr => "PTR",
+            Self::Soa => "SOA",
+            Self::Srv => "SRV",
+            Self::Txt => "TXT",
+        }
+    }
+
+    /// The fields of its data, and the place of the one that says enough by itself.
+    const fn parts(self) -> (&'static [Part], usize) {
+        use Part::{Name, Number, Text, V4, V6, Word};
+        match self {
+            Self::A => (&[V4], 0),
+            Self::Aaaa => (&[V6], 0),
+            Self::Caa => (&[Number, Word, Text], 2),
+            Self::Cname | Self::Ns | Self::Ptr => (&[Name], 0),
+            Self::Mx => (&[Number, Name], 1),
+            Self::Soa => (&[Name, Name, Number, Number, Number, Number, Number], 0),
+            Self::Srv => (&[Number, Number, Number, Name], 3),
+            Self::Txt => (&[Text], 0),
+        }
+    }
+
+    /// What its data looks like.
+    pub(super) const fn example(self) -> &'static str {
+        match self {
+            Self::A => "an IPv4 address, such as 192.0.2.10",
+            Self::Aaaa => "an IPv6 address, such as 2001:db8::10",
+            Self::Caa => "an authority, such as letsencrypt.org or 0 issue \"letsencrypt.org\"",
+            Self::Cname | Self::Ns | Self::Ptr => "a name, such as host.example.com",
+            Self::Mx => "a mail server, such as mail.example.com or 10 mail.example.com",
+            Self::Soa => "the first name server, such as ns1.example.com, or all seven fields",
+            Self::Srv => "a server, such as sip.example.com or 10 5 5060 sip.example.com",
+            Self::Txt => "a text; quotes around it need an end",
+        }
+    }
+}
+
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl FromStr for Record {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        let is_it = |record: &Self| record.as_str().eq_ignore_ascii_case(text.trim());
+        Self::ALL
+            .into_iter()
+            .find(is_it)
+            .ok_or_else(|| InvalidWord {
+                value: text.chars().take(40).collect(),
+                allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV and TXT",
+            })
+    }
+}
+
+/// The data of one record: its fields in one form, whatever the case of names, a dot at their end, or how an address is
+/// written.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Data {
+    fields: Vec<String>,
+}
+
+impl Data {
+    /// The data of a record as it came from a name server, field by field: texts without quotes, addresses and numbers
+    /// as they are usually printed.
+    #[must_use]
+    pub fn answered(record: Record, fields: Vec<String>) -> Self {
+        let (parts, _) = record.parts();
+        let plain = |(part, field): (&Part, String)| match part {
+            Part::Name => plain_name(&field),
+            Part::Word => field.to_ascii_lowercase(),
+            Part::V4 | Part::V6 | Part::Number | Part::Text => field,
+        };
+        Self {
+            fields: parts.iter().zip(fields).map(plain).collect(),
+        }
+    }
+}
+
+impl fmt::Display for Data {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_fields(&self.fields, f)
+    }
+}
+
+/// What one record must say: its whole data, or the field that says enough by itself, as the mail server of an MX record
+/// does without its preference.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Answer {
+    record: Record,
+    fields: Vec<String>,
+}
+
+impl Answer {
+    /// Reads the data of a record as people and zone files write it; `None` where it can be none of that type.
+    #[must_use]
+    pub fn parse(record: Record, text: &str) -> Option<Self> {
+        let (parts, telling) = record.parts();
+        let text = text.trim();
+        let whole = || {
+            let mut rest = text;
+            let mut fields = Vec::with_capacity(parts.len());
+            for part in parts {
+                let blank = rest.find(char::is_whitespace);
+                let blank = blank.filter(|_| !matches!(part, Part::Text));
+                let (field, after) = rest.split_at(blank.unwrap_or(rest.len()));
+                fields.push(read(*part, field)?);
+                rest = after.trim_start();
+            }
+            rest.is_empty().then_some(fields)
+        };
+        let alone = || read(parts[telling], text).map(|field| vec![field]);
+        let fields = whole().or_else(alone)?;
+        Some(Self { record, fields })
+    }
+
+    /// Whether this data is what it must be.
+    #[must_use]
+    pub fn is_met_by(&self, data: &Data) -> bool {
+        let (_, telling) = self.record.parts();
+        match &self.fields[..] {
+            [alone] => data.fields.get(telling) == Some(alone),
+            whole => data.fields == whole,
+        }
+    }
+}
+
+impl fmt::Display for Answer {
+    /// [`Answer::parse`] reads it back.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_fields(&self.fields, f)
+    }
+}
+
+fn read(part: Part, text: &str) -> Option<String> {
+    match part {
+        Part::V4 => text.parse::<Ipv4Addr>().ok().map(|ip| ip.to_string()),
+        Part::V6 => text.parse::<Ipv6Addr>().ok().map(|ip| ip.to_string()),
+        Part::Name => read_name(text),
+        Part::Number => text.parse::<u32>().ok().map(|number| number.to_string()),
+        Part::Word => Some(text.to_ascii_lowercase()).filter(|word| !word.is_empty()),
+        Part::Text if text.starts_with('"') => unquoted(text),
+        Part::Text => Some(text.to_owned()).filter(|text| !text.is_empty()),
+    }
+}
+
+/// A name in the form of [`plain_name`], where the text can be one.
+fn read_name(text: &str) -> Option<String> {
+    if text == "." {
+        return Some(text.to_owned());
+    }
+    let name = match Host::parse(text) {
+        Ok(Host::Domain(name)) => name,
+        Ok(Host::Ipv4(_) | Host::Ipv6(_)) => return None,
+        // A mailbox in a SOA record may have a dot of its own: `first\.last.example.com`.
+        Err(_) if text.is_ascii() => text.to_owned(),
+        Err(_) => return None,
+    };
+    let is_known = |b: u8| b.is_ascii_alphanumeric() || b"-_*.\\".contains(&b);
+    let is_name = !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_known);
+    is_name.then(|| plain_name(&name))
+}
+
+/// A name in lower case, without the dot at its end; the root stays a dot.
+fn plain_name(name: &str) -> String {
+    let bare = name.strip_suffix('.').filter(|bare| !bare.is_empty());
+    bare.unwrap_or(name).to_ascii_lowercase()
+}
+
+/// The text of strings in quotes, as zone files have it: `"v=spf1 " "-all"` is one text in two strings.
+fn unquoted(text: &str) -> Option<String> {
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.as_bytes();
+    let mut is_within = false;
+    while let [byte, after @ ..] = rest {
+        rest = after;
+        match byte {
+            b'"' => is_within = !is_within,
+            b'\\' if is_within => {
+                let (escaped, after) = escaped(rest)?;
+                bytes.push(escaped);
+                rest = after;
+            }
+            _ if is_within => bytes.push(*byte),
+            _ if byte.is_ascii_whitespace() => {}
+            _ => return None,
+        }
+    }
+    (!is_within).then(|| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The byte that stands behind a backslash: `\"`, or `\034` by its number.
+fn escaped(rest: &[u8]) -> Option<(u8, &[u8])> {
+    match rest.split_first_chunk::<3>() {
+        Some((digits, after)) if digits.iter().all(u8::is_ascii_digit) => {
+            let number = std::str::from_utf8(digits).ok()?.parse().ok()?;
+            Some((number, after))
+        }
+        _ => rest.split_first().map(|(byte, after)| (*byte, after)),
+    }
+}
+
+fn write_fields(fields: &[String], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    for (place, field) in fields.iter().enumerate() {
+        if place > 0 {
+            f.write_str(" ")?;
+        }
+        if field.is_empty() || field.starts_with('"') || field.trim() != field {
+            let escaped = field.replace('\\', "\\\\").replace('"', "\\\"");
+            write!(f, "\"{escaped}\"")?;
+        } else {
+            f.write_str(field)?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What a name server answered, as the agent reads it.
+    fn data(record: Record, fields: &[&str]) -> Data {
+        Data::answered(
+            record,
+            fields.iter().map(|field| (*field).to_owned()).collect(),
+        )
+    }
+
+    #[test]
+    fn an_answer_is_compared_as_the_data_of_its_record_is() {
+        let spf = "v=spf1 include:_spf.example.com -all";
+        for (record, answered, written) in [
+            (
+                Record::A,
+                &["192.0.2.1"][..],
+                &["192.0.2.1", " 192.0.2.1 "][..],
+            ),
+            (
+                Record::Aaaa,
+                &["2001:db8::1"],
+                &["2001:db8::1", "2001:DB8:0:0:0:0:0:1"],
+            ),
+            (
+                Record::Cname,
+                &["Shop.Example.com."],
+                &["shop.example.com", "shop.example.com.", "SHOP.example.COM"],
+            ),
+            (
+                Record::Ptr,
+                &["xn--bcher-kva.example."],
+                &["bücher.example", "xn--bcher-kva.example."],
+            ),
+            (
+                Record::Mx,
+                &["10", "mail.example.com."],
+                &[
+                    "mail.example.com",
+                    "10 mail.example.com.",
+                    "10\tMAIL.example.com",
+                ],
+            ),
+            (Record::Mx, &["0", "."], &["0 .", "."]),
+            (
+                Record::Srv,
+                &["10", "5", "5060", "sip.example.com."],
+                &["sip.example.com", "10 5 5060 sip.example.com."],
+            ),
+            (
+                Record::Soa,
+                &[
+                    "ns1.example.com.",
+                    "admin.example.com.",
+                    "7",
+                    "1",
+                    "2",
+                    "3",
+                    "4",
+                ],
+                &[
+                    "ns1.example.com",
+                    "ns1.example.com. admin.example.com. 7 1 2 3 4",
+                ],
+            ),
+            (
+                Record::Caa,
+                &["0", "issue", "letsencrypt.org"],
+                &[
+                    "letsencrypt.org",
+                    "0 issue \"letsencrypt.org\"",
+                    "0 ISSUE letsencrypt.org",
+                ],
+            ),
+            (
+                Record::Txt,
+                &[spf],
+                &[
+                    spf,
+                    "\"v=spf1 include:_spf.example.com -all\"",
+                    "\"v=spf1 include:\" \"_spf.example.com -all\"",
+                ],
+            ),
+            (
+                Record::Txt,
+                &["say \"hi\"; \\"],
+                &["\"say \\\"hi\\034\\; \\\\\""],
+            ),
+            (Record::Txt, &[""], &["\"\""]),
+        ] {
+            for text in written {
+                let answer = Answer::parse(record, text).unwrap();
+                assert!(answer.is_met_by(&data(record, answered)), "{record} {text}");
+                let again = Answer::parse(record, &answer.to_string());
+                assert_eq!(again, Some(answer), "{record} {text}");
+            }
+        }
+    }
+
+    #[test]
+    fn other_data_does_not_meet_an_answer() {
+        for (record, answered, written) in [
+            (Record::A, &["192.0.2.1"][..], "192.0.2.10"),
+            (
+                Record::Mx,
+                &["10", "mail.example.com."],
+                "20 mail.example.com",
+            ),
+            (Record::Mx, &["10", "mail.example.com."], "example.com"),
+            (Record::Txt, &["v=spf1 -all"], "v=spf1"),
+            (Record::Txt, &["Token"], "token"),
+        ] {
+            let answer = Answer::parse(record, written).unwrap();
+            assert!(
+                !answer.is_met_by(&data(record, answered)),
+                "{record} {written}"
+            );
+        }
+    }
+
+    #[test]
+    fn what_cannot_be_the_data_of_a_record_is_no_answer() {
+        for (record, written) in [
+            (Record::A, "2001:db8::1"),
+            (Record::A, "192.0.2.1 192.0.2.2"),
+            (Record::A, "example.com"),
+            (Record::Aaaa, "192.0.2.1"),
+            (Record::Mx, "ten mail.example.com"),
+            (Record::Mx, ""),
+            (Record::Srv, "10 5 sip.example.com"),
+            (Record::Txt, "\"no end"),
+            (Record::Txt, "\"v=spf1\" -all"),
+            (Record::Txt, "\"\\999\""),
+        ] {
+            assert_eq!(Answer::parse(record, written), None, "{record} {written}");
+        }
+    }
+
+    #[test]
+    fn a_type_is_understood_in_any_case() {
+        for record in Record::ALL {
+            assert_eq!(record.as_str().parse(), Ok(record));
+            assert_eq!(
+                format!(" {}", record.as_str().to_lowercase()).parse(),
+                Ok(record)
+            );
+        }
+        let refused = "ANY".parse::<Record>().unwrap_err();
+        assert!(
+            Record::ALL
+                .iter()
+                .all(|one| refused.allowed.contains(one.as_str()))
+        );
+    }
+}

@@ -1,0 +1,251 @@
+use std::time::Duration;
+
+use super::*;
+use crate::address::AddressPolicy;
+use crate::monitor::options::OptionsDraft;
+
+fn of(name: &str, record: &str, answers: &[&str]) -> DnsDraft {
+    DnsDraft {
+        name: Some(name.to_owned()),
+        record: Some(record.to_owned()),
+        answer: Some(answers.iter().map(|answer| (*answer).to_owned()).collect()),
+        ..DnsDraft::default()
+    }
+}
+
+#[track_caller]
+fn refused(draft: &DnsDraft, policy: Option<&AddressPolicy>) -> String {
+    draft.check(policy).unwrap_err().to_string()
+}
+
+/// What a server answers with these addresses.
+fn answered(rcode: Rcode, ips: &[&str]) -> Answered {
+    let data = |ip: &&str| Data::answered(Record::A, vec![(*ip).to_owned()]);
+    Answered {
+        rcode,
+        records: ips.iter().map(data).collect(),
+    }
+}
+
+#[test]
+fn a_name_is_understood_as_people_write_and_paste_it() {
+    for (given, name) in [
+        ("example.com", "example.com"),
+        (" Example.COM.\n", "example.com"),
+        ("https://example.com/", "example.com"),
+        ("bücher.example", "xn--bcher-kva.example"),
+        ("_dmarc.example.com", "_dmarc.example.com"),
+        ("_sip._tcp.example.com", "_sip._tcp.example.com"),
+        (".", "."),
+    ] {
+        let spec = of(given, "txt", &[]).check(None).unwrap();
+        assert_eq!(spec.name, name, "{given}");
+        assert_eq!(spec.target(), format!("{name} TXT"));
+    }
+}
+
+#[test]
+fn the_name_of_an_address_is_asked_for_where_people_give_the_address() {
+    let spec = of("192.0.2.10", "PTR", &["host.example.com"]);
+    assert_eq!(spec.check(None).unwrap().name, "10.2.0.192.in-addr.arpa");
+    let spec = of("2001:db8::567:89ab", "ptr", &[]);
+    let name = "b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa";
+    assert_eq!(spec.check(None).unwrap().name, name);
+    let said = refused(&of("192.0.2.10", "A", &[]), None);
+    assert!(said.contains("add --record PTR"), "{said}");
+}
+
+#[test]
+fn everything_that_is_wrong_is_said_at_once() {
+    let draft = DnsDraft {
+        server: Some("dns.example.com".to_owned()),
+        transport: Some("tls".to_owned()),
+        rcode: Some("NOPE".to_owned()),
+        ..of("example.com:53", "A", &["2001:db8::1"])
+    };
+    let said = refused(&draft, None);
+    for part in [
+        "name: `example.com:53`",
+        "server: `dns.example.com`",
+        "transport: `tls`",
+        "answer: `2001:db8::1` cannot be the data of A records; write an IPv4 address",
+        "rcode: `NOPE`",
+    ] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    let said = refused(&of("", "ANY", &["anything"]), None);
+    assert!(
+        said.contains("name: ") && said.contains("record: `ANY`"),
+        "{said}"
+    );
+    let nothing_there = DnsDraft {
+        rcode: Some("nxdomain".to_owned()),
+        ..of("example.com", "A", &["192.0.2.1"])
+    };
+    let said = refused(&nothing_there, None);
+    assert!(said.contains("NXDOMAIN has no records"), "{said}");
+}
+
+#[test]
+fn a_server_is_an_address_that_agents_may_reach_by_the_version_of_ip_that_is_wanted() {
+    let at = |server: &str, ip: &str| DnsDraft {
+        server: Some(server.to_owned()),
+        options: OptionsDraft {
+            ip: Some(ip.to_owned()),
+            ..OptionsDraft::default()
+        },
+        ..of("example.com", "A", &[])
+    };
+    let address = |server: &str| {
+        at(server, "any")
+            .check(None)
+            .unwrap()
+            .server_address()
+            .unwrap()
+    };
+    assert_eq!(address("192.0.2.53"), "192.0.2.53:53".parse().unwrap());
+    assert_eq!(
+        address("[2001:db8::53]:5353"),
+        "[2001:db8::53]:5353".parse().unwrap()
+    );
+    assert_eq!(
+        at("192.0.2.53", "any").check(None),
+        at("192.0.2.53:53", "any").check(None)
+    );
+    let spec = at("192.0.2.53:5353", "4").check(None).unwrap();
+    assert_eq!(spec.target(), "example.com A @192.0.2.53:5353");
+
+    for server in ["192.0.2.53:0", "192.0.2.53:65536", "192.0.2"] {
+        let said = refused(&at(server, "any"), None);
+        assert!(said.starts_with("server: "), "{said}");
+    }
+    assert!(refused(&at("192.0.2.53", "6"), None).contains("not an IPv6 address"));
+    let policy = AddressPolicy::default();
+    assert!(refused(&at("10.0.0.53", "any"), Some(&policy)).contains("--allow-net"));
+}
+
+#[test]
+fn an_answer_is_judged_by_its_code_then_by_its_records_then_by_its_latency() {
+    let judge = |draft: &DnsDraft, answered: &Answered| {
+        let spec = draft.check(None).unwrap();
+        let outcome = spec.judge(answered, Duration::from_millis(20)).outcome;
+        outcome
+            .reason()
+            .map(|reason| (reason.code, reason.text.clone()))
+    };
+    let both = of("example.com", "A", &["192.0.2.1", "192.0.2.2"]);
+    let named = DnsDraft {
+        server: Some("192.0.2.53".to_owned()),
+        ..both.clone()
+    };
+    let slow = DnsDraft {
+        options: OptionsDraft {
+            max_latency: Some(Duration::from_millis(10)),
+            ..OptionsDraft::default()
+        },
+        ..both.clone()
+    };
+    let gone = DnsDraft {
+        rcode: Some("NXDOMAIN".to_owned()),
+        ..of("example.com", "A", &[])
+    };
+    let there = ["192.0.2.3", "192.0.2.2", "192.0.2.1"];
+    for (draft, rcode, ips, expected) in [
+        (&both, Rcode::NOERROR, &there[..], None),
+        (
+            &both,
+            Rcode::NOERROR,
+            &there[..2],
+            Some((
+                ReasonCode::DnsAnswer,
+                "example.com has no A record 192.0.2.1, but 192.0.2.3, 192.0.2.2",
+            )),
+        ),
+        (
+            &both,
+            Rcode::NOERROR,
+            &[],
+            Some((ReasonCode::DnsAnswer, "example.com has no A record")),
+        ),
+        (
+            &both,
+            Rcode::NXDOMAIN,
+            &[],
+            Some((ReasonCode::DnsNxdomain, "example.com does not exist")),
+        ),
+        (
+            &both,
+            Rcode(2),
+            &[],
+            Some((
+                ReasonCode::DnsRcode,
+                "example.com: SERVFAIL instead of NOERROR",
+            )),
+        ),
+        (
+            &named,
+            Rcode::REFUSED,
+            &[],
+            Some((
+                ReasonCode::DnsRcode,
+                "example.com: REFUSED instead of NOERROR",
+            )),
+        ),
+        (
+            &both,
+            Rcode::REFUSED,
+            &[],
+            Some((
+                ReasonCode::AgentResolver,
+                "the agent's resolver refuses to answer",
+            )),
+        ),
+        (
+            &slow,
+            Rcode::NOERROR,
+            &there,
+            Some((ReasonCode::Latency, "took 20 ms, over 10ms")),
+        ),
+        (&gone, Rcode::NXDOMAIN, &[], None),
+        (
+            &gone,
+            Rcode::NOERROR,
+            &there,
+            Some((
+                ReasonCode::DnsRcode,
+                "example.com: NOERROR instead of NXDOMAIN",
+            )),
+        ),
+    ] {
+        let expected = expected.map(|(code, text)| (code, text.to_owned()));
+        assert_eq!(judge(draft, &answered(rcode, ips)), expected);
+    }
+}
+
+#[test]
+fn what_was_demanded_is_listed_with_how_it_was_met() {
+    let spec = of("example.com", "A", &["192.0.2.1", "192.0.2.2"])
+        .check(None)
+        .unwrap();
+    let verdict = spec.judge(&answered(Rcode::NOERROR, &["192.0.2.2"]), Duration::ZERO);
+    let expected = [
+        "rcode NOERROR: ok",
+        "answer 192.0.2.1: failed, not among the answers",
+        "answer 192.0.2.2: ok",
+    ];
+    assert_eq!(verdict.assertions, expected);
+}
+
+#[test]
+fn a_response_code_is_understood_in_any_case_and_shown_whatever_it_is() {
+    for (word, number) in [
+        ("NoError", 0),
+        ("servfail", 2),
+        (" NXDomain ", 3),
+        ("REFUSED", 5),
+    ] {
+        assert_eq!(word.parse(), Ok(Rcode(number)));
+    }
+    assert!("RCODE 9".parse::<Rcode>().is_err());
+    assert_eq!(Rcode(9).to_string(), "RCODE 9");
+}

@@ -1,0 +1,151 @@
+//! Bytes as users write them: text in which a backslash stands for what no flag or file can hold well.
+//!
+//! | written | stands for              |
+//! |---------|-------------------------|
+//! | `\r`    | carriage return         |
+//! | `\n`    | line feed               |
+//! | `\t`    | tab                     |
+//! | `\x1f`  | the byte of this number |
+//! | `\\`    | a backslash             |
+//!
+//! Everything else stands for itself in UTF-8, line ends included.
+
+use std::fmt;
+use std::str::FromStr;
+
+/// Bytes that are sent or expected.
+#[derive(Clone, Default, Eq, PartialEq)]
+pub struct Escaped(Vec<u8>);
+
+/// A backslash that stands for nothing.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("`{0}` stands for nothing")]
+pub struct UnknownEscape(String);
+
+impl UnknownEscape {
+    /// What may be written.
+    pub const REMEDY: &'static str = r"write \r, \n, \t, \x00 to \xff, or \\ for a backslash";
+}
+
+impl Escaped {
+    /// The bytes.
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    /// Bytes that came from elsewhere, to be shown like these.
+    #[must_use]
+    pub fn of(bytes: &[u8]) -> Self {
+        Self(bytes.to_vec())
+    }
+}
+
+impl FromStr for Escaped {
+    type Err = UnknownEscape;
+    fn from_str(text: &str) -> Result<Self, UnknownEscape> {
+        let mut bytes = Vec::with_capacity(text.len());
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once('\\') {
+            bytes.extend_from_slice(before.as_bytes());
+            let mut letters = after.chars();
+            let escaped = match letters.next() {
+                Some('r') => Some(b'\r'),
+                Some('n') => Some(b'\n'),
+                Some('t') => Some(b'\t'),
+                Some('\\') => Some(b'\\'),
+                Some('x') => {
+                    let digits = after.get(1..3);
+                    // `from_str_radix` takes a sign as well.
+                    let digits = digits.filter(|two| two.bytes().all(|b| b.is_ascii_hexdigit()));
+                    letters = after.get(3..).unwrap_or_default().chars();
+                    digits.and_then(|digits| u8::from_str_radix(digits, 16).ok())
+                }
+                Some(_) | None => None,
+            };
+            let Some(byte) = escaped else {
+                let length = if after.starts_with('x') { 3 } else { 1 };
+                let shown = after.chars().take(length).filter(|c| !c.is_control());
+                return Err(UnknownEscape(format!("\\{}", shown.collect::<String>())));
+            };
+            bytes.push(byte);
+            rest = letters.as_str();
+        }
+        bytes.extend_from_slice(rest.as_bytes());
+        Ok(Self(bytes))
+    }
+}
+
+impl fmt::Display for Escaped {
+    /// Writes what [`FromStr`] reads, in one line.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for chunk in self.0.utf8_chunks() {
+            for letter in chunk.valid().chars() {
+                match letter {
+                    '\r' => f.write_str("\\r")?,
+                    '\n' => f.write_str("\\n")?,
+                    '\t' => f.write_str("\\t")?,
+                    '\\' => f.write_str("\\\\")?,
+                    letter if letter.is_control() => {
+                        let mut buffer = [0; 4];
+                        for byte in letter.encode_utf8(&mut buffer).bytes() {
+                            write!(f, "\\x{byte:02x}")?;
+                        }
+                    }
+                    letter => write!(f, "{letter}")?,
+                }
+            }
+            for byte in chunk.invalid() {
+                write!(f, "\\x{byte:02x}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Debug for Escaped {
+    /// What is sent may hold a password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes", self.0.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn a_backslash_stands_for_what_cannot_be_typed() {
+        for (written, bytes) in [
+            (r"PING\r\n", &b"PING\r\n"[..]),
+            ("PING\r\n", b"PING\r\n"),
+            (r"a\tb\\n", b"a\tb\\n"),
+            (r"\x00\xFf+", b"\x00\xff+"),
+            ("grün", "grün".as_bytes()),
+        ] {
+            assert_eq!(written.parse::<Escaped>().unwrap().as_bytes(), bytes);
+        }
+        for (written, wrong) in [
+            (r"\d+", r"`\d`"),
+            (r"\0", r"`\0`"),
+            (r"\x1", r"`\x1`"),
+            (r"\x+1a", r"`\x+1`"),
+            (r"\xäö", r"`\xäö`"),
+            ("a\\", r"`\`"),
+        ] {
+            let refused = written.parse::<Escaped>().unwrap_err().to_string();
+            assert_eq!(refused, format!("{wrong} stands for nothing"));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn all_bytes_can_be_written(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
+            let written = Escaped::of(&bytes).to_string();
+            prop_assert!(!written.contains(char::is_control));
+            prop_assert_eq!(written.parse::<Escaped>().unwrap(), Escaped(bytes));
+        }
+    }
+}

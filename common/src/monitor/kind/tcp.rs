@@ -1,0 +1,260 @@
+//! What a monitor of a port asks: a connection, or a text that the server answers.
+
+use std::net::IpAddr;
+
+use super::address::HostPort;
+use super::certificates::OwnCertificates;
+use super::escaped::{Escaped, UnknownEscape};
+use super::options::{DegradedLatency, Options, OptionsDraft, SpeaksTls, option_names};
+use super::{Check, address_of};
+use crate::address::AddressPolicy;
+use crate::certificate::ExpiryWarnings;
+use crate::difference::Field;
+use crate::monitor::meaning::MeaningBytes;
+use crate::problem::Problems;
+
+/// Longest text that is looked for, in bytes: each byte of an answer may be its beginning.
+const EXPECT_MAX: usize = 4096;
+
+/// The flags of kind `tcp` as a user gives them. Empty texts are as good as absent.
+#[derive(Clone, Default, Eq, PartialEq)]
+pub struct TcpDraft {
+    /// `--tcp HOST:PORT`.
+    pub address: Option<String>,
+    /// `--over-tls`.
+    pub over_tls: Option<bool>,
+    /// `--send`.
+    pub send: Option<String>,
+    /// `--expect`.
+    pub expect: Option<String>,
+    /// What it has in common with other kinds.
+    pub options: OptionsDraft,
+}
+
+impl std::fmt::Debug for TcpDraft {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // The address may be a connection string, and what is sent may hold a password.
+        f.debug_struct("TcpDraft").finish_non_exhaustive()
+    }
+}
+
+/// A connection, what is sent on it, and what must come back.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct TcpSpec {
+    /// Where the server listens.
+    pub address: HostPort,
+    /// Whether all of it goes over TLS.
+    pub over_tls: bool,
+    /// What is sent first.
+    pub send: Option<Escaped>,
+    /// What must be in the answer; without it a connection is enough.
+    pub expect: Option<Escaped>,
+    /// What it has in common with other kinds.
+    pub options: Options,
+}
+
+impl TcpDraft {
+    /// Makes a specification, or says everything that is wrong, by the names below `tcp`.
+    ///
+    /// # Errors
+    /// Something is malformed, out of bounds, or names an address that is denied.
+    pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<TcpSpec, Problems> {
+        let mut problems = Problems::none();
+        let over_tls = self.over_tls.unwrap_or_default();
+        let address = address_of(
+            self.address.as_deref(),
+            &self.options,
+            policy,
+            &mut problems,
+        );
+        let send = escaped("send", self.send.as_deref(), &mut problems);
+        let expect = escaped("expect", self.expect.as_deref(), &mut problems);
+        if let Some(length) = expect.as_ref().map(|text| text.as_bytes().len())
+            && length > EXPECT_MAX
+        {
+            let message = format!("the text is {length} bytes long");
+            problems.add("expect", message, format!("keep it within {EXPECT_MAX}"));
+        }
+        let tls = SpeaksTls::chosen(over_tls);
+        let options = self.options.check(tls, policy, &mut problems);
+        let Some(address) = address else {
+            return Err(problems);
+        };
+        problems.or(TcpSpec {
+            address,
+            over_tls,
+            send,
+            expect,
+            options,
+        })
+    }
+}
+
+fn escaped(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
+    let text = given.filter(|text| !text.is_empty())?;
+    text.parse()
+        .map_err(|error: UnknownEscape| {
+            problems.add(field, error.to_string(), UnknownEscape::REMEDY);
+        })
+        .ok()
+}
+
+impl Check for TcpSpec {
+    fn as_str(&self) -> &'static str {
+        "tcp"
+    }
+
+    fn host(&self) -> &str {
+        self.address.host_str()
+    }
+
+    fn address(&self) -> Option<IpAddr> {
+        self.options.address(&self.address)
+    }
+
+    fn target(&self) -> String {
+        self.address.to_string()
+    }
+
+    fn needs(&self) -> Vec<&'static str> {
+        vec!["tcp"]
+    }
+
+    fn degraded_latency(&self) -> Option<DegradedLatency> {
+        self.options.degraded_latency
+    }
+
+    fn expiry_warnings(&self) -> Option<&ExpiryWarnings> {
+        self.options.expiry_warnings(self.over_tls)
+    }
+
+    fn own_certificates(&self) -> Option<&OwnCertificates> {
+        Some(&self.options.own).filter(|_| self.over_tls)
+    }
+
+    fn meaning(&self, fields: &mut MeaningBytes) {
+        fields.text(16, &self.address.to_string());
+        if self.over_tls {
+            fields.put(17, &[1]);
+        }
+        if let Some(send) = &self.send {
+            fields.put(18, send.as_bytes());
+        }
+        if let Some(expect) = &self.expect {
+            fields.put(19, expect.as_bytes());
+        }
+        self.options.meaning(fields);
+    }
+
+    fn fields(&self) -> Vec<Field> {
+        let text = |text: &Option<Escaped>| text.as_ref().map(ToString::to_string);
+        let mut fields = vec![
+            Field::new("tcp.address", self.address.to_string()),
+            Field::new("tcp.over_tls", self.over_tls.to_string()),
+            Field::new("tcp.send", text(&self.send).unwrap_or_default()),
+            Field::new("tcp.expect", text(&self.expect).unwrap_or_default()),
+        ];
+        fields.extend(self.options.fields(option_names!("tcp")));
+        fields
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::monitor::OwnCertificatesDraft;
+
+    fn draft(address: &str) -> TcpDraft {
+        TcpDraft {
+            address: Some(address.to_owned()),
+            ..TcpDraft::default()
+        }
+    }
+
+    #[test]
+    fn all_that_is_wrong_is_said_at_once() {
+        let wrong = TcpDraft {
+            send: Some(r"a\q".to_owned()),
+            expect: Some(r"\x".to_owned()),
+            options: OptionsDraft {
+                ip: Some("5".to_owned()),
+                max_latency: Some(Duration::from_secs(1)),
+                degraded_latency: Some(vec![Duration::from_secs(2)]),
+                insecure: Some(true),
+                connect_to: Some("192.0.2.1".to_owned()),
+                cert_warn: Some(vec![Duration::from_secs(86_400)]),
+                own: OwnCertificatesDraft {
+                    authorities: Some("-----BEGIN".to_owned()),
+                    ..OwnCertificatesDraft::default()
+                },
+            },
+            ..draft("db")
+        };
+        let problems = wrong.check(None).unwrap_err();
+        let problems = problems.as_slice().iter();
+        let fields: Vec<&str> = problems.map(|problem| problem.field.as_str()).collect();
+        let expected = [
+            "address",
+            "send",
+            "expect",
+            "ip",
+            "degraded_latency",
+            "insecure",
+            "connect_to",
+            "cert_warn",
+            "tls_ca",
+        ];
+        assert_eq!(fields, expected);
+    }
+
+    #[test]
+    fn options_of_tls_need_tls() {
+        let insecure = TcpDraft {
+            options: OptionsDraft {
+                insecure: Some(true),
+                ..OptionsDraft::default()
+            },
+            ..draft("mail.example.com:465")
+        };
+        let said = insecure.check(None).unwrap_err().to_string();
+        assert!(said.contains("--over-tls"), "{said}");
+        let over_tls = TcpDraft {
+            over_tls: Some(true),
+            ..insecure
+        };
+        assert!(over_tls.check(None).unwrap().options.insecure);
+        let without_warnings = TcpDraft {
+            options: OptionsDraft {
+                cert_warn: Some(vec![Duration::ZERO]),
+                ..OptionsDraft::default()
+            },
+            ..draft("mail.example.com:25")
+        };
+        assert!(
+            without_warnings.check(None).is_ok(),
+            "an edit takes them away so"
+        );
+    }
+
+    #[test]
+    fn a_denied_address_is_refused_unless_another_one_is_connected_to() {
+        let policy = AddressPolicy::default();
+        for denied in ["localhost:5432", "10.0.0.1:22", "[::1]:22"] {
+            let said = draft(denied).check(Some(&policy)).unwrap_err().to_string();
+            assert!(said.contains("--allow-net"), "{said}");
+        }
+        let elsewhere = TcpDraft {
+            over_tls: Some(true),
+            options: OptionsDraft {
+                connect_to: Some("1.1.1.1".to_owned()),
+                ..OptionsDraft::default()
+            },
+            ..draft("localhost:5432")
+        };
+        let spec = elsewhere.check(Some(&policy)).unwrap();
+        assert_eq!(Check::address(&spec), Some("1.1.1.1".parse().unwrap()));
+    }
+}

@@ -1,0 +1,125 @@
+//! What people are told before there is an outage.
+
+use super::{Marker, Message, moment, shown_target, span};
+use crate::certificate;
+use crate::notify::body::{Data, WarningPart};
+use crate::time::Time;
+
+pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time) -> Message {
+    let target = shown_target(data);
+    let reason = warning.reason.text.clone();
+    if let Some(end) = warning.expires_at {
+        let expires = certificate::expires_in(end, at).to_uppercase();
+        let title = format!("CERTIFICATE {expires}: {target}");
+        let mut message = Message::new(Marker::Yellow, title);
+        message.say("Expires", moment(end));
+        return message;
+    }
+    let Some(lasted) = warning.duration_seconds else {
+        let mut message = Message::new(Marker::Yellow, format!("SLOW: {target}"));
+        message.say("Reason", reason);
+        message.say("Since", moment(at));
+        return message;
+    };
+    let is_fast = warning.reason.code == "latency";
+    let (marker, word) = match is_fast {
+        true => (Marker::Green, "NO LONGER SLOW"),
+        false => (Marker::Grey, "CLOSED"),
+    };
+    let mut message = Message::new(marker, format!("{word}: {target}"));
+    message.say("Slow for", span(lasted.0));
+    if !is_fast {
+        message.say("Closed", reason);
+    }
+    message
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::id::WarningId;
+    use crate::incident::{Scope, Subject};
+    use crate::monitor::Severity;
+    use crate::notify::body::Body;
+    use crate::notify::testkit::{START, incident};
+    use crate::outcome::{Reason, ReasonCode};
+    use crate::warning::{Warning, WarningAbout};
+
+    fn said(about: WarningAbout, reason: Reason) -> String {
+        let Subject::Monitor(monitor) = incident(Scope::Global).subject else {
+            unreachable!("the sample is about a monitor");
+        };
+        let warning = Warning {
+            id: WarningId::from_bytes([9; 16]),
+            seq: 1,
+            about,
+            severity: Severity::Warning,
+            at: START,
+            reason,
+            monitor,
+            told: Vec::new(),
+        };
+        let body = Body::of_warning(&warning, "https://mon.example.org/");
+        let again = Body::from_json(&body.to_json()).unwrap();
+        assert_eq!(again, body, "a frozen body opens whole");
+        Message::render(&body, &BTreeMap::new(), None).to_text()
+    }
+
+    #[test]
+    fn a_warning_says_what_was_seen_and_since_when() {
+        let threshold = Duration::from_millis(800);
+        let slow = Reason::new(ReasonCode::Latency, "took 1.20 s, over 800ms");
+        assert_eq!(
+            said(WarningAbout::Degraded { threshold }, slow),
+            "\
+SLOW: api.example.com/health (api)
+
+Reason: took 1.20 s, over 800ms
+Since: 2026-03-01 10:02:03 UTC
+
+https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
+"
+        );
+        let lasted = Duration::from_secs(731);
+        let over = |code, text| {
+            said(
+                WarningAbout::DegradedCleared { lasted },
+                Reason::new(code, text),
+            )
+        };
+        let fast = over(ReasonCode::Latency, "answers are fast enough again");
+        assert!(
+            fast.starts_with(
+                "NO LONGER SLOW: api.example.com/health (api)\n\nSlow for: 12m 11s\n\n"
+            )
+        );
+        let paused = over(ReasonCode::MonitorPaused, "the monitor was paused");
+        assert!(
+            paused.contains("Slow for: 12m 11s\nClosed: the monitor was paused\n"),
+            "{paused}"
+        );
+    }
+
+    #[test]
+    fn a_certificate_says_how_long_it_lasts() {
+        let said = |hours: u32| {
+            let about = WarningAbout::CertificateExpiring {
+                expires_at: START + Duration::from_secs(3600) * hours,
+                threshold: Duration::from_secs(14 * 86_400),
+            };
+            said(about, Reason::new(ReasonCode::CertificateExpiring, ""))
+        };
+        let weeks = said(24 * 13 + 5);
+        let title = "CERTIFICATE EXPIRES IN 13 DAYS: api.example.com/health (api)";
+        assert_eq!(weeks.lines().next(), Some(title));
+        assert!(
+            weeks.contains("Expires: 2026-03-14 15:02:03 UTC"),
+            "{weeks}"
+        );
+        assert!(said(30).starts_with("CERTIFICATE EXPIRES IN 1 DAY: "));
+        assert!(said(5).starts_with("CERTIFICATE EXPIRES WITHIN A DAY: "));
+    }
+}

@@ -1,0 +1,172 @@
+//! Who is told of a warning, decided in the commit that remembers it.
+//!
+//! # The rules
+//! - Routes take warnings by their `event` list: without one, all. A warning counts as global, and its
+//!   severity is its own. The monitor's `notify`, and where nothing picks every channel, get them too.
+//! - Whoever was told that answers are slow is told that they are fast again, whatever routes say by
+//!   then, and nobody else is.
+//! - Steps know nothing of warnings: nobody has to take them.
+
+use std::collections::BTreeSet;
+
+use crate::id::ChannelId;
+use crate::identity::notification_key;
+use crate::incident::Scope;
+use crate::notify::body::Body;
+use crate::notify::matching::{About, Case, asks_for, picks};
+use crate::notify::routing::Routing;
+use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::warning::{Warning, WarningAbout};
+
+/// The rows that a warning makes. `notify` is the monitor's own list, `ids` gives each row its number,
+/// growing.
+pub fn plan(
+    warning: &Warning,
+    notify: &[ChannelId],
+    routing: &Routing,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<Row> {
+    let mut channels: BTreeSet<ChannelId> = warning.told.iter().copied().collect();
+    if !matches!(warning.about, WarningAbout::DegradedCleared { .. }) {
+        channels.extend(picked(warning, notify, routing));
+    }
+    channels.retain(|channel| routing.channels.contains_key(channel));
+    let body = Body::of_warning(warning, &routing.public_url);
+    let json = body.to_json();
+    let subject = RowSubject::Warning(warning.id);
+    let row = |&channel: &ChannelId| {
+        let (seq, purpose) = (warning.seq, Purpose::Notice);
+        let key = notification_key(routing.epoch, &subject, seq, channel, purpose, 0);
+        let fallback = routing.fallback(channel);
+        Row {
+            event: body.event.clone(),
+            body: json.clone(),
+            fallback: fallback.filter(|to| !channels.contains(to)),
+            ..Row::new(ids(), key, (subject.clone(), seq), channel, warning.at)
+        }
+    };
+    channels.iter().map(row).collect()
+}
+
+fn picked(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
+    let word = warning.about.route_word();
+    let case = Case {
+        severity: warning.severity,
+        scope: Scope::Global,
+        about: About::Monitor {
+            name: &warning.monitor.name,
+            labels: &warning.monitor.labels,
+        },
+        warning: Some(word),
+    };
+    let picks = picks(&case, notify, routing).into_iter();
+    let asking = picks.filter(|(_, picker)| asks_for(picker.events(), word));
+    asking.map(|(channel, _)| channel).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::id::{Epoch, WarningId};
+    use crate::incident::{MonitorFacts, Subject};
+    use crate::monitor::Severity;
+    use crate::notify::channel::{Route, event};
+    use crate::notify::testkit::{START, channel_id, incident, route, routing};
+    use crate::outcome::{Reason, ReasonCode};
+
+    const SLOW: WarningAbout = WarningAbout::Degraded {
+        threshold: Duration::from_millis(800),
+    };
+    const OVER: WarningAbout = WarningAbout::DegradedCleared {
+        lasted: Duration::from_secs(720),
+    };
+    const EXPIRING: WarningAbout = WarningAbout::CertificateExpiring {
+        expires_at: START,
+        threshold: Duration::from_secs(14 * 86_400),
+    };
+
+    fn facts() -> MonitorFacts {
+        match incident(Scope::Global).subject {
+            Subject::Monitor(facts) => facts,
+            Subject::System(_) => panic!("the sample is about a monitor"),
+        }
+    }
+
+    fn warning(about: WarningAbout, told: &[u8]) -> Warning {
+        Warning {
+            id: WarningId::from_bytes([9; 16]),
+            seq: 1,
+            about,
+            severity: Severity::Warning,
+            at: START,
+            reason: Reason::new(ReasonCode::Latency, "took 1.2s, more than 800ms"),
+            monitor: facts(),
+            told: told.iter().copied().map(channel_id).collect(),
+        }
+    }
+
+    fn told(warning: &Warning, notify: &[u8], routing: &Routing) -> Vec<u8> {
+        let notify: Vec<_> = notify.iter().copied().map(channel_id).collect();
+        let rows = plan(warning, &notify, routing, &mut || 1);
+        let event = warning.about.event_type();
+        assert!(rows.iter().all(|row| row.event == event));
+        rows.iter().map(|row| row.channel.as_bytes()[0]).collect()
+    }
+
+    fn asking(n: u8, to: &[u8], events: &[&str]) -> Route {
+        let mut route = route(n, to);
+        route.events = events.iter().map(|word| (*word).to_owned()).collect();
+        route
+    }
+
+    #[test]
+    fn a_route_gets_the_warnings_that_it_asks_for_and_without_a_list_all() {
+        let routes = vec![
+            asking(1, &[1], &[]),
+            asking(2, &[2], &[event::OPENED, event::RESOLVED]),
+            asking(3, &[3], &[event::DEGRADED]),
+            asking(4, &[4], &[event::CERTIFICATE_EXPIRING, event::OPENED]),
+            asking(5, &[5], &[event::SYSTEM]),
+        ];
+        let routing = routing(&[1, 2, 3, 4, 5, 6], routes);
+        assert_eq!(told(&warning(SLOW, &[]), &[], &routing), [1, 3]);
+        assert_eq!(told(&warning(EXPIRING, &[]), &[6], &routing), [1, 4, 6]);
+        let mut critical = route(1, &[1]);
+        critical.severity = vec![Severity::Critical];
+        let routing = crate::notify::testkit::routing(&[1], vec![critical]);
+        assert!(told(&warning(SLOW, &[]), &[], &routing).is_empty());
+    }
+
+    #[test]
+    fn whoever_was_told_of_the_beginning_is_told_of_the_end_and_nobody_else() {
+        let routing = routing(&[1, 2, 3], vec![asking(1, &[1], &[])]);
+        assert_eq!(told(&warning(OVER, &[2, 9]), &[3], &routing), [2]);
+        assert_eq!(told(&warning(SLOW, &[2]), &[], &routing), [1, 2]);
+    }
+
+    #[test]
+    fn without_routes_every_channel_hears_of_it() {
+        let routing = routing(&[1, 2], Vec::new());
+        assert_eq!(told(&warning(SLOW, &[]), &[], &routing), [1, 2]);
+    }
+
+    #[test]
+    fn each_message_has_a_key_of_its_own() {
+        let routing = Routing {
+            epoch: Epoch::from_bytes([3; 16]),
+            ..routing(&[1, 2], Vec::new())
+        };
+        let mut keys = std::collections::BTreeSet::new();
+        for seq in 1..4 {
+            let warning = Warning {
+                seq,
+                ..warning(SLOW, &[])
+            };
+            let rows = plan(&warning, &[], &routing, &mut || 1);
+            keys.extend(rows.into_iter().map(|row| row.key));
+        }
+        assert_eq!(keys.len(), 6);
+    }
+}

@@ -1,0 +1,276 @@
+//! Status pages as users give them, and what is wrong with one.
+
+use std::collections::BTreeSet;
+
+use url::Url;
+
+use super::{Accent, Language, Logo, PageEntry, Slug, StatusPage};
+use crate::id::{MonitorId, StatusPageId};
+use crate::name::{Name, composed};
+use crate::problem::{Problem, Problems};
+use crate::public_url::{BasePath, is_served};
+use crate::server_names;
+use crate::time::Time;
+
+/// Most entries of a page.
+pub const ENTRIES_MAX: usize = 200;
+/// Longest title, group and public name, in characters.
+const TEXT_MAX: usize = 100;
+/// What pages stand below, as a proxy may also call the whole coordinator.
+const PAGES: &str = "/status";
+
+/// A status page as a user gives it. What is empty has its default.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct StatusPageDraft {
+    /// Its name, as URLs have it.
+    pub slug: String,
+    /// What it calls itself.
+    pub title: String,
+    /// What it shows: `[GROUP/]NAME[=PUBLIC NAME]`, each a monitor or heartbeat by name or id.
+    pub monitors: Vec<String>,
+    /// A picture as a `data:` URL.
+    pub logo: String,
+    /// The colour behind the title.
+    pub accent: String,
+    /// The code of its language.
+    pub language: String,
+    /// Its own host name.
+    pub host: String,
+}
+
+/// An entry as it is written, `[GROUP/]NAME[=PUBLIC NAME]`, in its parts.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct EntryParts<'a> {
+    /// The heading that it stands under.
+    pub group: Option<&'a str>,
+    /// A monitor or heartbeat, by name or id.
+    pub name: &'a str,
+    /// What the public calls it.
+    pub public: Option<&'a str>,
+}
+
+impl<'a> EntryParts<'a> {
+    /// Takes an entry apart; [`StatusPageDraft::check`] says whether it is one.
+    #[must_use]
+    pub fn of(entry: &'a str) -> Self {
+        let (inner, public) = match entry.split_once('=') {
+            Some((inner, public)) => (inner, Some(public.trim())),
+            None => (entry, None),
+        };
+        let (group, name) = match inner.split_once('/') {
+            Some((group, name)) => (Some(group.trim()), name.trim()),
+            None => (None, inner.trim()),
+        };
+        Self {
+            group,
+            name,
+            public,
+        }
+    }
+}
+
+/// What pages may name.
+pub struct Known<'a> {
+    /// The monitor or heartbeat that a name or id means.
+    pub watched: &'a dyn Fn(&str) -> Option<(MonitorId, Name)>,
+    /// Where people reach the coordinator: its host is no page's.
+    pub public_url: &'a str,
+}
+
+impl StatusPageDraft {
+    /// Checks everything at once. Id, time and version are the caller's.
+    ///
+    /// # Errors
+    /// Everything that is wrong with it.
+    pub fn check(&self, known: &Known<'_>) -> Result<StatusPage, Problems> {
+        let mut problems = Problems::none();
+        let public_url = Url::parse(known.public_url).ok();
+        let slug = self.slug(public_url.as_ref(), &mut problems);
+        let title = line("title", &self.title, &mut problems);
+        let entries = self.entries(known, &mut problems);
+        let logo = given(&self.logo).map(Logo::parse);
+        let logo = noted("logo", logo, "give a PNG or SVG file", &mut problems);
+        let accent = given(&self.accent).map(Accent::parse);
+        let accent = noted("accent", accent, "", &mut problems);
+        let language = given(&self.language).map(str::parse::<Language>);
+        let language = noted("language", language, "", &mut problems);
+        let host = self.host(public_url.as_ref(), &mut problems);
+        let (Some(slug), Some(title)) = (slug, title) else {
+            return Err(problems);
+        };
+        problems.or(StatusPage {
+            id: StatusPageId::from_bytes([0; 16]),
+            slug,
+            title,
+            entries,
+            logo,
+            accent,
+            language: language.unwrap_or_default(),
+            host,
+            posted: 0,
+            created_at: Time::EPOCH,
+            version: 0,
+        })
+    }
+
+    fn slug(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<Slug> {
+        let slug = match Slug::parse(&self.slug) {
+            Ok(slug) => slug,
+            Err(error) => {
+                let message = format!("`{}` cannot be the name of a page", cut(&self.slug));
+                problems.add("name", message, error.to_string());
+                return None;
+            }
+        };
+        // Where a proxy cuts off such a path, its page could not be told from one of the dashboard.
+        let is_hidden = public_url.is_some_and(|url| BasePath::of(url).to_string() == PAGES)
+            && is_served(&format!("/{slug}"));
+        if is_hidden {
+            let message = format!("`{slug}` is a page of the dashboard below {PAGES}");
+            problems.add("name", message, "choose another name");
+        }
+        Some(slug)
+    }
+
+    fn entries(&self, known: &Known<'_>, problems: &mut Problems) -> Vec<PageEntry> {
+        let texts = self.monitors.iter().map(|text| text.trim());
+        let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
+        if texts.is_empty() {
+            let remedy = "name at least one monitor or heartbeat";
+            problems.add("monitors", "the page would show nothing", remedy);
+        }
+        if texts.len() > ENTRIES_MAX {
+            let message = format!("there are {} entries", texts.len());
+            let remedy = format!("a page shows at most {ENTRIES_MAX}: make a second one");
+            problems.add("monitors", message, remedy);
+            return Vec::new();
+        }
+        let mut names = BTreeSet::new();
+        let entries = texts.into_iter().filter_map(|text| {
+            let entry = entry(text, known, problems)?;
+            if !names.insert(entry.name.clone()) {
+                let message = format!("two entries are called `{}`", entry.name);
+                let remedy = "give one of them another public name: NAME=PUBLIC NAME";
+                problems.add("monitors", message, remedy);
+            }
+            Some(entry)
+        });
+        entries.collect()
+    }
+
+    fn host(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<String> {
+        const WRITE: &str = "write a host name, such as status.example.com";
+        let host = given(&self.host)?;
+        let mut refuse = |message: String, remedy: &str| {
+            problems.add("host", message, remedy);
+            None
+        };
+        let shown = cut(host);
+        let name = match server_names::canonical(host) {
+            Ok(name) => name,
+            Err(error) => return refuse(format!("`{shown}` {error}"), WRITE),
+        };
+        let is_domain = name.parse::<std::net::IpAddr>().is_err() && !name.starts_with('*');
+        if !is_domain || name == "localhost" {
+            return refuse(format!("`{shown}` is no name that a page can have"), WRITE);
+        }
+        if public_url.and_then(Url::host_str) == Some(&name) {
+            let message = format!("`{shown}` is the dashboard's own, by --public-url");
+            return refuse(message, "take another name for this page");
+        }
+        Some(name)
+    }
+}
+
+/// That another page has the same host name.
+#[must_use]
+pub fn host_taken<'a>(
+    page: &StatusPage,
+    others: impl IntoIterator<Item = &'a StatusPage>,
+) -> Option<Problem> {
+    let host = page.host.as_ref()?;
+    let mut others = others.into_iter();
+    let other = others.find(|other| other.id != page.id && other.host.as_ref() == Some(host))?;
+    Some(Problem {
+        field: "host".to_owned(),
+        message: format!("`{host}` is that of status page `{}`", other.slug),
+        remedy: "each page has a name of its own".to_owned(),
+        dangling: false,
+    })
+}
+
+fn entry(text: &str, known: &Known<'_>, problems: &mut Problems) -> Option<PageEntry> {
+    let parts = EntryParts::of(text);
+    let (group, public) = (
+        parts.group.map(|group| label(text, group, problems)),
+        parts.public.map(|public| label(text, public, problems)),
+    );
+    let Some((watched, name)) = (known.watched)(parts.name) else {
+        let remedy = match parts.name.contains(',') {
+            // A file takes no commas between entries, as a flag does.
+            true => "write a list, with each entry by itself",
+            false => "add it first; an entry is [GROUP/]NAME[=PUBLIC NAME]",
+        };
+        let message = format!("there is no monitor or heartbeat `{}`", cut(parts.name));
+        problems.add_dangling("monitors", message, remedy);
+        return None;
+    };
+    Some(PageEntry {
+        watched,
+        group: group.unwrap_or(Some(String::new()))?,
+        name: public.unwrap_or_else(|| Some(name.as_str().to_owned()))?,
+    })
+}
+
+/// A group or public name of an entry.
+fn label(entry: &str, text: &str, problems: &mut Problems) -> Option<String> {
+    // Badges and headings go by it: a no-break space from a web page is a blank like any other.
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = composed(&text);
+    let fits = (1..=TEXT_MAX).contains(&text.chars().count())
+        && !text.chars().any(|c| c.is_control() || "/=,".contains(c));
+    if !fits {
+        let message = format!("`{}` is no entry", cut(entry));
+        let remedy = format!(
+            "write [GROUP/]NAME[=PUBLIC NAME]; a group and a public name have 1 to {TEXT_MAX} characters and \
+             none of / = ,"
+        );
+        problems.add("monitors", message, remedy);
+    }
+    fits.then(|| text.into_owned())
+}
+
+fn line(field: &str, text: &str, problems: &mut Problems) -> Option<String> {
+    let text = composed(text.trim());
+    let fits =
+        (1..=TEXT_MAX).contains(&text.chars().count()) && !text.chars().any(char::is_control);
+    if !fits {
+        let message = match text.is_empty() {
+            true => "is missing".to_owned(),
+            false => format!("`{}` cannot be shown", cut(&text)),
+        };
+        let remedy = format!("write 1 to {TEXT_MAX} characters in one line");
+        problems.add(field, message, remedy);
+    }
+    fits.then(|| text.into_owned())
+}
+
+fn given(text: &str) -> Option<&str> {
+    Some(text.trim()).filter(|text| !text.is_empty())
+}
+
+fn noted<T, E: ToString>(
+    field: &str,
+    read: Option<Result<T, E>>,
+    remedy: &str,
+    problems: &mut Problems,
+) -> Option<T> {
+    let read = read?;
+    read.map_err(|error| problems.add(field, error.to_string(), remedy))
+        .ok()
+}
+
+/// As much of a text as a message repeats.
+fn cut(text: &str) -> String {
+    text.chars().take(60).collect()
+}

@@ -1,0 +1,213 @@
+//! How a page looks beside its content: logo, colour, language.
+
+use std::fmt;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::problem::InvalidWord;
+
+/// Largest logo, in bytes.
+pub const LOGO_MAX: usize = 100_000;
+/// Contrast that text needs to be read with ease (WCAG 2, level AA).
+const CONTRAST_MIN: f64 = 4.5;
+const PNG: &[u8] = b"\x89PNG\r\n\x1a\n";
+
+/// A picture. It is shown as an image only, in which no script runs.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Logo {
+    /// What it is.
+    pub kind: LogoKind,
+    /// The file.
+    pub bytes: Arc<[u8]>,
+}
+
+/// What sort of picture it is.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum LogoKind {
+    /// PNG.
+    Png,
+    /// SVG.
+    Svg,
+}
+
+impl LogoKind {
+    /// Its media type.
+    #[must_use]
+    pub const fn media_type(self) -> &'static str {
+        match self {
+            Self::Png => "image/png",
+            Self::Svg => "image/svg+xml",
+        }
+    }
+}
+
+impl Logo {
+    /// Takes a file, whatever it is called.
+    ///
+    /// # Errors
+    /// It is too large, or neither PNG nor SVG.
+    pub fn of(bytes: &[u8]) -> Result<Self, String> {
+        if bytes.len() > LOGO_MAX {
+            let kilobytes = bytes.len().div_ceil(1000);
+            return Err(format!("it has {kilobytes} kB; at most 100 kB are allowed"));
+        }
+        let is_svg = || {
+            let text = std::str::from_utf8(bytes).unwrap_or_default();
+            text.trim_start_matches(['\u{feff}', ' ', '\n', '\r', '\t'])
+                .starts_with('<')
+                && text.contains("<svg")
+        };
+        let kind = match bytes {
+            _ if bytes.starts_with(PNG) => LogoKind::Png,
+            _ if is_svg() => LogoKind::Svg,
+            _ => return Err("it is neither a PNG nor an SVG".to_owned()),
+        };
+        Ok(Self {
+            kind,
+            bytes: bytes.into(),
+        })
+    }
+
+    /// Reads a picture that is written as a `data:` URL.
+    ///
+    /// # Errors
+    /// It is none, or no logo.
+    pub fn parse(url: &str) -> Result<Self, String> {
+        let data = url.trim().strip_prefix("data:");
+        let data = data.and_then(|data| data.split_once(";base64,"));
+        let (_, data) = data.ok_or("it is no data: URL in base64")?;
+        let bytes = STANDARD.decode(data.trim());
+        Self::of(&bytes.map_err(|_| "its base64 is broken")?)
+    }
+
+    /// The picture as a `data:` URL.
+    #[must_use]
+    pub fn data_url(&self) -> String {
+        let (kind, data) = (self.kind.media_type(), STANDARD.encode(&self.bytes));
+        format!("data:{kind};base64,{data}")
+    }
+}
+
+/// A colour on which white text is easy to read.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Accent([u8; 3]);
+
+/// A text that is no such colour.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum InvalidAccent {
+    /// It is no colour.
+    #[error("`{0}` is no colour; write '#RRGGBB', such as '#1f5f8b'")]
+    Format(String),
+    /// White text on it is hard to read; this shade of it would do.
+    #[error("white text on it would be hard to read; '{0}' is dark enough")]
+    Light(Accent),
+}
+
+impl Accent {
+    /// Reads `#RRGGBB` or `#RGB`, also without `#`.
+    ///
+    /// # Errors
+    /// It is no colour, or too light.
+    pub fn parse(text: &str) -> Result<Self, InvalidAccent> {
+        let text = text.trim();
+        let digits = text.strip_prefix('#').unwrap_or(text);
+        let digits: Option<Vec<u8>> = digits
+            .chars()
+            .map(|c| u8::try_from(c.to_digit(16)?).ok())
+            .collect();
+        let colour = match digits.as_deref() {
+            Some(&[r, g, b]) => Self([r * 17, g * 17, b * 17]),
+            Some(&[r, s, g, h, b, c]) => Self([r * 16 + s, g * 16 + h, b * 16 + c]),
+            _ => return Err(InvalidAccent::Format(text.chars().take(20).collect())),
+        };
+        match colour.is_dark() {
+            true => Ok(colour),
+            false => Err(InvalidAccent::Light(colour.darkened())),
+        }
+    }
+
+    fn is_dark(self) -> bool {
+        // White has luminance 1.
+        1.05 / (self.luminance() + 0.05) >= CONTRAST_MIN
+    }
+
+    fn luminance(self) -> f64 {
+        let linear = |part: u8| match f64::from(part) / 255.0 {
+            part if part <= 0.040_45 => part / 12.92,
+            part => ((part + 0.055) / 1.055).powf(2.4),
+        };
+        let [r, g, b] = self.0.map(linear);
+        0.2126 * r + 0.7152 * g + 0.0722 * b
+    }
+
+    /// The lightest shade of it that is dark enough, in steps of a hundredth.
+    fn darkened(self) -> Self {
+        let shade = |percent: u16| {
+            let part = |part: u8| u8::try_from(u16::from(part) * percent / 100).unwrap_or(part);
+            Self(self.0.map(part))
+        };
+        let mut shades = (0..100).rev().map(shade);
+        shades.find(|shade| shade.is_dark()).unwrap_or(Self([0; 3]))
+    }
+}
+
+impl fmt::Display for Accent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [r, g, b] = self.0;
+        write!(f, "#{r:02x}{g:02x}{b:02x}")
+    }
+}
+
+/// The language of a page.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum Language {
+    /// English.
+    #[default]
+    English,
+    /// German.
+    German,
+    /// French.
+    French,
+    /// Spanish.
+    Spanish,
+    /// Chinese, in simplified characters.
+    Chinese,
+}
+
+impl Language {
+    /// All of them.
+    pub const ALL: [Self; 5] = [
+        Self::English,
+        Self::German,
+        Self::French,
+        Self::Spanish,
+        Self::Chinese,
+    ];
+
+    /// Its code, as browsers know it.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::English => "en",
+            Self::German => "de",
+            Self::French => "fr",
+            Self::Spanish => "es",
+            Self::Chinese => "zh",
+        }
+    }
+}
+
+impl std::str::FromStr for Language {
+    type Err = InvalidWord;
+
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        let mut all = Self::ALL.into_iter();
+        let found = all.find(|one| one.as_str().eq_ignore_ascii_case(text.trim()));
+        found.ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "en, de, fr, es, zh",
+        })
+    }
+}

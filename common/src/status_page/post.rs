@@ -1,0 +1,163 @@
+//! Posts: what the operator tells the readers of a page.
+//!
+//! Posts up to one that says `resolved` are one notice. Until then it is open, and the page never
+//! says that all is well.
+
+use crate::name::composed;
+use crate::time::Time;
+
+/// Posts that are kept of a page; older ones go.
+pub const POSTS_MAX: usize = 100;
+/// Longest text of a post, in characters.
+pub const TEXT_MAX: usize = 4_000;
+
+/// A post on a page.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Post {
+    /// Its number on its page, from 1.
+    pub number: u64,
+    /// When it was written.
+    pub at: Time,
+    /// How far the matter is.
+    pub status: PostStatus,
+    /// Plain text; [`parts`] finds its links.
+    pub text: String,
+}
+
+/// How far a matter is.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum PostStatus {
+    /// Something is wrong, nobody knows yet why.
+    Investigating,
+    /// The cause is known.
+    Identified,
+    /// It was mended, and is being watched.
+    Monitoring,
+    /// It is over.
+    Resolved,
+}
+
+impl PostStatus {
+    /// All of them, in the order in which they come.
+    pub const ALL: [Self; 4] = [
+        Self::Investigating,
+        Self::Identified,
+        Self::Monitoring,
+        Self::Resolved,
+    ];
+
+    /// The word for it in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Investigating => "investigating",
+            Self::Identified => "identified",
+            Self::Monitoring => "monitoring",
+            Self::Resolved => "resolved",
+        }
+    }
+}
+
+/// The notices that posts are, the newest first; each in the order in which it was written.
+#[must_use]
+pub fn notices(posts: &[Post]) -> Vec<&[Post]> {
+    let mut notices: Vec<_> = posts.split_inclusive(is_end).collect();
+    notices.reverse();
+    notices
+}
+
+/// The notice that is not over.
+#[must_use]
+pub fn open_notice(posts: &[Post]) -> Option<&[Post]> {
+    let open = posts.rsplit(is_end).next();
+    open.filter(|open| !open.is_empty())
+}
+
+fn is_end(post: &Post) -> bool {
+    post.status == PostStatus::Resolved
+}
+
+/// The text of a post as it is kept: line ends are plain, white space around it is none of it.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn text(given: &str) -> Result<String, String> {
+    let text = given.replace("\r\n", "\n").replace('\r', "\n");
+    let text = composed(text.trim()).into_owned();
+    let count = text.chars().count();
+    let odd = text
+        .chars()
+        .find(|c| c.is_control() && !matches!(c, '\n' | '\t'));
+    match (count, odd) {
+        (0, _) => Err("is empty".to_owned()),
+        (TEXT_MAX.., _) if count > TEXT_MAX => {
+            Err(format!("has {count} characters; {TEXT_MAX} are allowed"))
+        }
+        (_, Some(odd)) => Err(format!(
+            "has the control character U+{:04X}, which cannot be shown",
+            u32::from(odd)
+        )),
+        _ => Ok(text),
+    }
+}
+
+/// A part of a text.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Text<'a> {
+    /// As it is.
+    Plain(&'a str),
+    /// A URL of the web, to be a link.
+    Link(&'a str),
+}
+
+/// The parts of a text: what begins with `http://` or `https://` is a link, up to the next white space
+/// and without the punctuation that ends a sentence.
+#[must_use]
+pub fn parts(text: &str) -> Vec<Text<'_>> {
+    let mut parts = Vec::new();
+    let mut rest = text;
+    while let Some(at) = next_link(rest) {
+        let (before, link) = rest.split_at(at);
+        let end =
+            link.find(|c: char| c.is_whitespace() || "<>\"。，、；：！？（）「」".contains(c));
+        let mut link = &link[..end.unwrap_or(link.len())];
+        loop {
+            let last = link.chars().next_back();
+            let is_of_text = last.is_some_and(|c| match c {
+                // A link may have brackets of its own.
+                ')' => link.matches(')').count() > link.matches('(').count(),
+                _ => ".,;:!?'*_]}".contains(c),
+            });
+            match last.filter(|_| is_of_text) {
+                Some(last) => link = &link[..link.len() - last.len_utf8()],
+                None => break,
+            }
+        }
+        if !before.is_empty() {
+            parts.push(Text::Plain(before));
+        }
+        let is_url = url::Url::parse(link).is_ok_and(|url| url.has_host());
+        parts.push(match is_url {
+            true => Text::Link(link),
+            false => Text::Plain(link),
+        });
+        rest = &rest[before.len() + link.len()..];
+    }
+    if !rest.is_empty() {
+        parts.push(Text::Plain(rest));
+    }
+    parts
+}
+
+/// Where the next URL begins, which no letter stands before.
+fn next_link(text: &str) -> Option<usize> {
+    let begins = |at: usize| {
+        let before = text[..at].chars().next_back();
+        before.is_none_or(|c| !c.is_ascii_alphanumeric())
+    };
+    let places = ["http://", "https://"].map(|scheme| {
+        let mut found = text.match_indices(scheme).map(|(at, _)| at);
+        found.find(|at| begins(*at))
+    });
+    places.into_iter().flatten().min()
+}

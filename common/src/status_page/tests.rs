@@ -1,0 +1,238 @@
+//! What a page may be, and how it stands.
+
+use PublicStatus::{Degraded, Down, Partial, Unknown, Up};
+
+use super::*;
+use crate::name::Name;
+
+fn known(reference: &str) -> Option<(MonitorId, Name)> {
+    let names = ["api", "shop", "nightly import"];
+    let place = names.iter().position(|name| *name == reference)?;
+    let id = [u8::try_from(place).unwrap() + 1; 16];
+    Some((MonitorId::from_bytes(id), Name::parse(reference).unwrap()))
+}
+
+fn check(draft: &StatusPageDraft) -> Result<StatusPage, String> {
+    let known = Known {
+        watched: &known,
+        public_url: "https://mon.example.com/",
+    };
+    draft.check(&known).map_err(|problems| problems.to_string())
+}
+
+fn draft() -> StatusPageDraft {
+    StatusPageDraft {
+        slug: "acme".to_owned(),
+        title: "Acme".to_owned(),
+        monitors: vec!["Core/api=Public API".to_owned(), "shop".to_owned()],
+        ..StatusPageDraft::default()
+    }
+}
+
+#[test]
+fn an_entry_has_a_group_and_a_public_name_of_its_own() {
+    let read = |texts: &[&str]| {
+        let monitors = texts.iter().map(|text| (*text).to_owned()).collect();
+        let page = check(&StatusPageDraft {
+            monitors,
+            ..draft()
+        });
+        let entries = page.map(|page| page.entries);
+        let entry = |one: PageEntry| (one.group, one.name, one.watched.as_bytes()[0]);
+        entries.map(|all| all.into_iter().map(entry).collect::<Vec<_>>())
+    };
+    let owned = |group: &str, name: &str, id| (group.to_owned(), name.to_owned(), id);
+    assert_eq!(
+        read(&["Core/api=Public API", " shop ", "Jobs / nightly import", ""]),
+        Ok(vec![
+            owned("Core", "Public API", 1),
+            owned("", "shop", 2),
+            owned("Jobs", "nightly import", 3),
+        ])
+    );
+    for (wrong, said) in [
+        (&["db"][..], "no monitor or heartbeat `db`"),
+        (&["api, shop"], "write a list"),
+        (&[], "would show nothing"),
+        (&["api=", "shop"], "`api=` is no entry"),
+        (&["/api"], "`/api` is no entry"),
+        (&["api=a/b"], "none of / = ,"),
+        (&["api", "shop=api"], "two entries are called `api`"),
+    ] {
+        let error = read(wrong).unwrap_err();
+        assert!(error.contains(said), "{wrong:?}: {error}");
+    }
+    let many = vec!["api"; ENTRIES_MAX + 1];
+    assert!(read(&many).unwrap_err().contains("at most 200"));
+}
+
+#[test]
+fn all_that_is_wrong_with_a_page_is_said_at_once() {
+    let error = check(&StatusPageDraft {
+        slug: "Acme & Co".to_owned(),
+        title: " ".to_owned(),
+        logo: "data:image/png;base64,AAAA".to_owned(),
+        accent: "#ffd400".to_owned(),
+        language: "nl".to_owned(),
+        host: "https://mon.example.com".to_owned(),
+        monitors: vec!["db".to_owned()],
+    });
+    let error = error.unwrap_err();
+    for said in [
+        "such as acme-co",
+        "title: is missing",
+        "neither a PNG nor an SVG",
+        "hard to read",
+        "`nl` is not one of en, de",
+        "has more than a host",
+        "`db`",
+    ] {
+        assert!(error.contains(said), "{said}: {error}");
+    }
+    assert_eq!(error.lines().count(), 7, "{error}");
+}
+
+#[test]
+fn a_host_name_is_one_pages_alone() {
+    let with = |host: &str| {
+        check(&StatusPageDraft {
+            host: host.to_owned(),
+            ..draft()
+        })
+    };
+    let page = with(" Status.Example.com. ").unwrap();
+    assert_eq!(page.host.as_deref(), Some("status.example.com"));
+    for (wrong, said) in [
+        ("mon.example.com", "the dashboard's own"),
+        ("127.0.0.1", "no name that a page can have"),
+        ("localhost", "no name that a page can have"),
+        ("*.example.com", "no name that a page can have"),
+        ("status.example.com:8440", "more than a host"),
+    ] {
+        let error = with(wrong).unwrap_err();
+        assert!(error.contains(said), "{wrong}: {error}");
+    }
+    assert_eq!(host_taken(&page, [&page]), None);
+    let other = StatusPage {
+        id: StatusPageId::from_bytes([1; 16]),
+        ..page.clone()
+    };
+    assert!(host_taken(&page, [&other]).is_some());
+}
+
+#[test]
+fn a_page_stands_as_its_worst_entry() {
+    for (entries, is_open, stands) in [
+        (&[Up, Up][..], false, Up),
+        (&[Up, Unknown], false, Unknown),
+        (&[Unknown, Degraded, Up], false, Degraded),
+        (&[Up, Down], false, Partial),
+        (&[Down, Down], false, Down),
+        (&[], false, Unknown),
+        (&[Up], true, Degraded),
+        (&[Up, Down], true, Partial),
+    ] {
+        assert_eq!(PublicStatus::of_all(entries, is_open), stands);
+    }
+}
+
+#[test]
+fn white_text_on_an_accent_is_easy_to_read() {
+    let read = |text: &str| Accent::parse(text).map(|accent| accent.to_string());
+    assert_eq!(read("#1F5F8B").unwrap(), "#1f5f8b");
+    assert_eq!(read(" 036 ").unwrap(), "#003366");
+    assert!(read("blue").unwrap_err().to_string().contains("no colour"));
+    let error = read("#ffd400").unwrap_err().to_string();
+    let shade = error.split('\'').nth(1).unwrap();
+    assert_eq!(read(shade).as_deref(), Ok(shade), "{error}");
+}
+
+#[test]
+fn a_logo_is_known_by_what_it_holds() {
+    let svg = b"\xef\xbb\xbf<?xml version=\"1.0\"?><svg xmlns=\"http://www.w3.org/2000/svg\"/>";
+    let logo = Logo::of(svg).unwrap();
+    assert_eq!(logo.kind, LogoKind::Svg);
+    assert_eq!(Logo::parse(&logo.data_url()), Ok(logo));
+    assert_eq!(
+        Logo::of(b"\x89PNG\r\n\x1a\n...").unwrap().kind,
+        LogoKind::Png
+    );
+    assert!(Logo::of(b"<html></html>").is_err());
+    assert!(Logo::of(&[0; 100_001]).unwrap_err().contains("101 kB"));
+}
+
+#[test]
+fn links_of_a_post_are_found_and_nothing_is_lost() {
+    let links = |text: &'static str| {
+        let parts = parts(text);
+        let whole: String = parts
+            .iter()
+            .map(|part| match part {
+                Text::Plain(text) | Text::Link(text) => *text,
+            })
+            .collect();
+        assert_eq!(whole, text);
+        let links = parts.into_iter().filter_map(|part| match part {
+            Text::Link(link) => Some(link),
+            Text::Plain(_) => None,
+        });
+        links.collect::<Vec<_>>()
+    };
+    assert_eq!(
+        links("See https://example.com/a_(b)?x=1&y=2, or (http://example.org)."),
+        ["https://example.com/a_(b)?x=1&y=2", "http://example.org"]
+    );
+    assert_eq!(
+        links("参见https://例子.中国/状态。谢谢"),
+        ["https://例子.中国/状态"]
+    );
+    for none in [
+        "javascript:alert(1)",
+        "https://",
+        "xhttps://example.com",
+        "ftp://example.com",
+        "",
+    ] {
+        assert_eq!(links(none), [""; 0], "{none}");
+    }
+    assert_eq!(links("https://a.example<script>"), ["https://a.example"]);
+}
+
+#[test]
+fn posts_up_to_a_resolved_one_are_a_notice() {
+    use PostStatus::{Investigating, Monitoring, Resolved};
+    let posts = |all: &[PostStatus]| -> Vec<Post> {
+        let post = |(status, number): (&PostStatus, u64)| Post {
+            number,
+            at: Time::EPOCH,
+            status: *status,
+            text: String::new(),
+        };
+        all.iter().zip(1..).map(post).collect()
+    };
+    let numbers = |all: &[PostStatus]| {
+        let posts = posts(all);
+        let of = |notice: &[Post]| notice.iter().map(|post| post.number).collect::<Vec<_>>();
+        let all: Vec<_> = notices(&posts).into_iter().map(of).collect();
+        (all, open_notice(&posts).map(of))
+    };
+    assert_eq!(numbers(&[]), (vec![], None));
+    assert_eq!(
+        numbers(&[Investigating, Resolved, Resolved, Investigating, Monitoring]),
+        (vec![vec![4, 5], vec![3], vec![1, 2]], Some(vec![4, 5]))
+    );
+    assert_eq!(numbers(&[Investigating, Resolved]).1, None);
+}
+
+#[test]
+fn a_text_is_kept_as_it_was_meant() {
+    assert_eq!(text(" a\r\nb\r").unwrap(), "a\nb");
+    assert!(text("\n").unwrap_err().contains("empty"));
+    assert!(text("a\u{1b}[0m").unwrap_err().contains("U+001B"));
+    assert!(text(&"ö".repeat(TEXT_MAX)).is_ok());
+    assert!(
+        text(&"a".repeat(TEXT_MAX + 1))
+            .unwrap_err()
+            .contains("4001")
+    );
+}

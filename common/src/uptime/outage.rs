@@ -1,0 +1,44 @@
+//! Outages: when an incident says that something was down.
+
+use super::{Mark, Marked};
+use crate::decide::NARROW_AFTER;
+use crate::incident::{Incident, Scope, Subject, TransitionKind};
+use crate::time::Time;
+
+/// The spans in which an incident was global, without an end where it still is. None of a system
+/// incident, which is about no monitor.
+#[must_use]
+pub fn outages(incident: &Incident) -> Vec<Mark> {
+    let Subject::Monitor(facts) = &incident.subject else {
+        return Vec::new();
+    };
+    let started = incident.started_at;
+    let mut spans = Vec::new();
+    let mut began = None;
+    for transition in &incident.transitions {
+        let at = transition.at;
+        match transition.kind {
+            TransitionKind::Opened if transition.scope == Scope::Global => began = Some(started),
+            TransitionKind::Widened => {
+                began = began.or(Some(transition.since.unwrap_or(at).max(started)));
+            }
+            TransitionKind::Narrowed => {
+                // Stored without it by the first versions.
+                let since = transition.since.unwrap_or(at - NARROW_AFTER);
+                spans.extend(began.take().map(|from| (from, Some(since))));
+            }
+            TransitionKind::Opened
+            | TransitionKind::Acknowledged
+            | TransitionKind::Commented
+            | TransitionKind::Flapping
+            | TransitionKind::Resolved => {}
+        }
+    }
+    spans.extend(began.map(|from| (from, incident.ended_at)));
+    let mark = |(from, to): (Time, Option<Time>)| Mark {
+        what: Marked::Down(facts.id, incident.id),
+        from,
+        to: to.map(|to| to.max(from)),
+    };
+    spans.into_iter().map(mark).collect()
+}

@@ -1,0 +1,137 @@
+//! Sets of moments, in whole milliseconds.
+
+use std::time::Duration;
+
+use crate::time::Time;
+
+/// A span of time: from its first moment up to, but not with, its end.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Span {
+    /// Its first moment.
+    pub from: Time,
+    /// The first moment behind it.
+    pub to: Time,
+}
+
+impl Span {
+    /// How long it is; zero where it ends before it begins.
+    #[must_use]
+    pub fn length(self) -> Duration {
+        self.to.since(self.from)
+    }
+
+    fn clipped(self, window: Self) -> Self {
+        Self {
+            from: self.from.max(window.from),
+            to: self.to.min(window.to),
+        }
+    }
+}
+
+/// Moments, as spans in their order that neither overlap nor touch.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Spans(Vec<Span>);
+
+impl Spans {
+    /// Adds the moments of a span. Those that are there already change nothing.
+    pub fn add(&mut self, mut span: Span) {
+        if span.to <= span.from {
+            return;
+        }
+        let first = self.0.partition_point(|one| one.to < span.from);
+        let behind = self.0.partition_point(|one| one.from <= span.to);
+        for one in &self.0[first..behind] {
+            span.from = span.from.min(one.from);
+            span.to = span.to.max(one.to);
+        }
+        self.0.splice(first..behind, [span]);
+    }
+
+    /// What of it lies in a window.
+    pub fn within(&self, window: Span) -> impl Iterator<Item = Span> {
+        let first = self.0.partition_point(|one| one.to <= window.from);
+        let rest = self.0[first..].iter();
+        let met = rest.take_while(move |one| one.from < window.to);
+        met.map(move |one| one.clipped(window))
+    }
+
+    /// How long all of it is together.
+    #[must_use]
+    pub fn length(&self) -> Duration {
+        self.0.iter().copied().map(Span::length).sum()
+    }
+
+    /// How much of a window it covers.
+    #[must_use]
+    pub fn covered(&self, window: Span) -> Duration {
+        self.within(window).map(Span::length).sum()
+    }
+
+    /// The span that a moment lies in, or right behind.
+    #[must_use]
+    pub fn at(&self, time: Time) -> Option<Span> {
+        let place = self.0.partition_point(|one| one.to < time);
+        self.0.get(place).copied().filter(|one| one.from <= time)
+    }
+
+    /// Drops what came before a moment.
+    pub fn forget_before(&mut self, time: Time) {
+        let past = self.0.partition_point(|one| one.to <= time);
+        self.0.drain(..past);
+        if let Some(first) = self.0.first_mut() {
+            first.from = first.from.max(time);
+        }
+    }
+
+    /// Whether there is no moment in it.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn span(from: i64, to: i64) -> Span {
+        Span {
+            from: Time::from_millis(from),
+            to: Time::from_millis(to),
+        }
+    }
+
+    #[test]
+    fn spans_that_touch_are_one() {
+        let mut spans = Spans::default();
+        for (from, to) in [(10, 20), (40, 50), (20, 30), (5, 5), (9, 3)] {
+            spans.add(span(from, to));
+        }
+        assert_eq!(spans.0, [span(10, 30), span(40, 50)]);
+        assert_eq!(spans.at(Time::from_millis(30)), Some(span(10, 30)));
+        assert_eq!(spans.at(Time::from_millis(31)), None);
+    }
+
+    proptest! {
+        #[test]
+        fn spans_hold_the_moments_that_were_added(
+            added in proptest::collection::vec((0_i64..60, 0_i64..60), 0..12),
+            (from, to) in (0_i64..60, 0_i64..60),
+            forgotten in 0_i64..60,
+        ) {
+            let mut spans = Spans::default();
+            for &(from, to) in &added {
+                spans.add(span(from, to));
+            }
+            let holds = |at: &i64| added.iter().any(|(from, to)| (*from..*to).contains(at));
+            let millis = |span: Duration| usize::try_from(span.as_millis()).unwrap();
+            prop_assert_eq!(millis(spans.covered(span(from, to))), (from..to).filter(holds).count());
+            prop_assert!(spans.0.windows(2).all(|pair| pair[0].to < pair[1].from), "{:?}", spans);
+            spans.forget_before(Time::from_millis(forgotten));
+            let left = millis(spans.covered(span(0, 60)));
+            prop_assert_eq!(left, (forgotten..60).filter(holds).count());
+        }
+    }
+}

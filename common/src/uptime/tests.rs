@@ -1,0 +1,437 @@
+//! Figures from marks and incidents: what counts as what, and any history against one that is kept
+//! second by second.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::incident::{
+    ActionKind, Incident, IncidentLog, MonitorFacts, Resolution, Scope, Subject, SystemFacts,
+    TransitionKind,
+};
+use crate::monitor::Severity;
+use crate::outcome::{Reason, ReasonCode};
+
+const ID: MonitorId = MonitorId::from_bytes([1; 16]);
+/// The first second: in the middle of a minute, near the end of an hour.
+const BEGIN: u64 = 1_780_000_000 - 1_780_000_000 % 3600 + 3515;
+
+fn secs(n: u64) -> Duration {
+    Duration::from_secs(n)
+}
+
+fn at(second: u64) -> Time {
+    Time::EPOCH + secs(BEGIN + second)
+}
+
+fn incident(scope: Scope, number: u64, started: Time, now: Time) -> Incident {
+    let mut id = [0; 16];
+    id[..8].copy_from_slice(&number.to_be_bytes());
+    Incident::new(
+        IncidentId::from_bytes(id),
+        scope,
+        Severity::Critical,
+        Subject::Monitor(MonitorFacts {
+            id: ID,
+            name: "api".to_owned(),
+            kind: "http".to_owned(),
+            target: String::new(),
+            labels: BTreeMap::new(),
+        }),
+        Reason::new(ReasonCode::HttpStatus, "503"),
+        started,
+        now,
+    )
+}
+
+/// The outages of an incident, in seconds since the begin.
+fn spans(incident: &Incident) -> Vec<(i64, Option<i64>)> {
+    let second = |time: Time| (time.as_millis() - at(0).as_millis()) / 1000;
+    let outages = outages(incident).into_iter();
+    outages
+        .map(|one| (second(one.from), one.to.map(second)))
+        .collect()
+}
+
+#[test]
+fn only_the_global_part_of_an_incident_is_down_and_by_its_own_times() {
+    let mut log = IncidentLog::default();
+    log.begin(incident(Scope::Regional, 1, at(10), at(310)), None, at(310));
+    assert_eq!(spans(log.open.as_ref().unwrap()), []);
+    log.rescoped(TransitionKind::Widened, at(400), None, at(405));
+    log.act(
+        "ann".to_owned(),
+        ActionKind::Acknowledge(String::new()),
+        at(410),
+    );
+    assert_eq!(spans(log.open.as_ref().unwrap()), [(400, None)]);
+    log.rescoped(TransitionKind::Narrowed, at(500), None, at(560));
+    log.rescoped(TransitionKind::Widened, at(700), None, at(701));
+    let closed = log.close(
+        Resolution::Recovered,
+        at(800),
+        Default::default(),
+        None,
+        at(805),
+    );
+    let mut closed = *closed.unwrap();
+    assert_eq!(spans(&closed), [(400, Some(500)), (700, Some(800))]);
+
+    for transition in &mut closed.transitions {
+        transition.since = None;
+    }
+    let known = [(405, Some(500)), (701, Some(800))];
+    assert_eq!(spans(&closed), known, "as the first version stored it");
+}
+
+#[test]
+fn a_system_incident_is_no_outage() {
+    let mut system = incident(Scope::Global, 1, at(0), at(0));
+    system.subject = Subject::System(SystemFacts {
+        about: "us-east".to_owned(),
+        summary: String::new(),
+        affected: Vec::new(),
+    });
+    system.add(TransitionKind::Opened, Default::default(), None, at(0));
+    assert_eq!(spans(&system), []);
+}
+
+#[test]
+fn without_marks_there_is_no_figure_and_incidents_count_all_the_same() {
+    let mut incidents = IncidentLog::default();
+    incidents.begin(incident(Scope::Global, 1, at(0), at(5)), None, at(5));
+    let mut log = UptimeLog::default();
+    log.incident(incidents.open.as_ref().unwrap());
+    let span = Span {
+        from: at(0),
+        to: at(3600),
+    };
+    let [uptime] = log.at(at(3600)).of(ID, at(0), Judged::Yes, [span]);
+    assert_eq!((uptime.uptime(), uptime.outages), (None, 1));
+    assert_eq!(uptime.coverage().unwrap().to_string(), "0.00 %");
+}
+
+#[test]
+fn what_is_added_and_goes_down_while_marks_are_stored_is_not_forgotten() {
+    let mut log = UptimeLog::default();
+    let nothing = HashMap::new();
+    let marks = log.marks(&nothing, at(0));
+    let mut incidents = IncidentLog::default();
+    incidents.begin(incident(Scope::Global, 1, at(0), at(0)), None, at(0));
+    log.incident(incidents.open.as_ref().unwrap());
+    log.marked(&marks, &nothing, at(0));
+    let span = Span {
+        from: at(0),
+        to: at(30),
+    };
+    let [uptime] = log.at(at(30)).of(ID, at(0), Judged::Yes, [span]);
+    assert_eq!((uptime.down, uptime.outages), (span.length(), 1));
+}
+
+#[test]
+fn what_was_never_judged_has_no_figure_from_the_first_second_on() {
+    let mut log = UptimeLog::default();
+    let nothing = HashMap::new();
+    log.marked(&log.marks(&nothing, at(0)), &nothing, at(0));
+    let new = HashMap::from([(ID, Judged::NotSince(at(7)))]);
+    for second in [8, 50, 110, 200] {
+        let span = Span {
+            from: at(0),
+            to: at(second),
+        };
+        let [uptime] = log.at(at(second)).of(ID, at(7), new[&ID], [span]);
+        assert_eq!((uptime.span.from, uptime.uptime()), (at(7), None));
+        log.marked(&log.marks(&new, at(second)), &new, at(second));
+    }
+}
+
+#[test]
+fn thousands_that_are_paused_are_marked_once() {
+    let id = |n: u16| {
+        let mut bytes = [0; 16];
+        bytes[..2].copy_from_slice(&n.to_be_bytes());
+        MonitorId::from_bytes(bytes)
+    };
+    let mut all: HashMap<_, _> = (0..10_000)
+        .map(|n| (id(n), Judged::NotSince(at(0))))
+        .collect();
+    let mut log = UptimeLog::default();
+    let mut mark = |all: &HashMap<_, _>, second| {
+        let marks = log.marks(all, at(second));
+        log.marked(&marks, all, at(second));
+        (marks.len(), log.past.len())
+    };
+    assert_eq!(mark(&all, 10), (10_001, 10_000));
+    assert_eq!(mark(&all, 70), (1, 10_000));
+    all.retain(|one, _| *one == id(7));
+    assert_eq!(mark(&all, 130), (10_000, 1), "what is removed is forgotten");
+    assert_eq!(mark(&all, 190), (1, 1));
+}
+
+/// What happens to a monitor and its coordinator.
+#[derive(Clone, Debug)]
+enum Event {
+    /// All stays as it is for so many seconds.
+    Pass(u64),
+    /// It cannot be judged, or can be again.
+    Judge(bool),
+    /// It goes down so many seconds before that is known: in all regions, or in one.
+    Open(bool, u64),
+    /// The incident widens or narrows.
+    Rescope(u64),
+    Close(u64),
+    /// The coordinator is away, and then waits for its agents.
+    Restart(u64, u64),
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        8 => prop_oneof![1..90_u64, 1..900_u64].prop_map(Event::Pass),
+        2 => any::<bool>().prop_map(Event::Judge),
+        3 => (prop::bool::weighted(0.7), 0..20_u64).prop_map(|(global, ago)| Event::Open(global, ago)),
+        2 => (0..70_u64).prop_map(Event::Rescope),
+        3 => (0..20_u64).prop_map(Event::Close),
+        2 => (prop_oneof![0..20_u64, 20..400_u64], 0..90_u64)
+            .prop_map(|(away, waits)| Event::Restart(away, waits)),
+    ]
+}
+
+/// Both accounts of the same events.
+#[derive(Default)]
+struct World {
+    log: UptimeLog,
+    stored: Vec<Mark>,
+    incidents: IncidentLog,
+    /// Those that are over and still in the state.
+    closed: Vec<Incident>,
+    now: u64,
+    judged: bool,
+    unjudged_since: u64,
+    /// How often the coordinator has started, and from when on it marks.
+    starts: u32,
+    marks_from: u64,
+    marked_minute: Option<u64>,
+
+    /// When a mark was made, and in which life of the coordinator.
+    marks: Vec<(u64, u32)>,
+    /// The spells in which it could not be judged, the last one perhaps without an end.
+    spells: Vec<(u64, Option<u64>)>,
+    down: Vec<(u64, Option<u64>)>,
+    /// Before this nothing changes any more.
+    settled: u64,
+}
+
+impl World {
+    fn minute(second: u64) -> u64 {
+        (BEGIN + second) / 60
+    }
+
+    fn standing(&self) -> Judged {
+        match self.judged {
+            true => Judged::Yes,
+            false => Judged::NotSince(at(self.unjudged_since)),
+        }
+    }
+
+    fn judge(&mut self, judged: bool) {
+        if judged == self.judged {
+            return;
+        }
+        self.judged = judged;
+        self.unjudged_since = self.now;
+        match judged {
+            true => self.spells.last_mut().unwrap().1 = Some(self.now),
+            false => self.spells.push((self.now, None)),
+        }
+    }
+
+    /// A second passes in which the coordinator runs.
+    fn second(&mut self) {
+        let minute = Self::minute(self.now);
+        if self.now >= self.marks_from && self.marked_minute != Some(minute) {
+            self.marked_minute = Some(minute);
+            self.marks.push((self.now, self.starts));
+            let (now, all) = (at(self.now), HashMap::from([(ID, self.standing())]));
+            let marks = self.log.marks(&all, now);
+            for mark in &marks {
+                // What lasted is replaced when it ends.
+                self.stored
+                    .retain(|one| one.what != mark.what || one.to.is_some());
+                self.stored.push(*mark);
+            }
+            self.log.marked(&marks, &all, now);
+        }
+        self.now += 1;
+    }
+
+    fn known(&mut self) {
+        let open = self.incidents.open.iter();
+        open.for_each(|incident| self.log.incident(incident));
+    }
+
+    fn apply(&mut self, event: &Event) {
+        // When something began that is known now.
+        let since = |world: &Self, ago: u64| world.now.saturating_sub(ago).max(world.settled);
+        let now = at(self.now);
+        match *event {
+            Event::Pass(seconds) => (0..seconds).for_each(|_| self.second()),
+            Event::Judge(judged) => self.judge(judged),
+            Event::Open(global, ago) if self.incidents.open.is_none() => {
+                let began = since(self, ago);
+                let scope = if global {
+                    Scope::Global
+                } else {
+                    Scope::Regional
+                };
+                let number = self.incidents.next_generation();
+                let opened = incident(scope, number, at(began), now);
+                self.incidents.begin(opened, None, now);
+                self.down.extend(global.then_some((began, None)));
+                self.settled = began;
+                self.known();
+            }
+            Event::Rescope(ago) if self.incidents.open.is_some() => {
+                let since = since(self, ago);
+                let open = self.incidents.open.as_mut().unwrap();
+                let kind = match open.scope {
+                    Scope::Global => {
+                        open.scope = Scope::Regional;
+                        self.down.last_mut().unwrap().1 = Some(since);
+                        TransitionKind::Narrowed
+                    }
+                    Scope::Regional | Scope::System => {
+                        open.scope = Scope::Global;
+                        self.down.push((since, None));
+                        TransitionKind::Widened
+                    }
+                };
+                self.incidents.rescoped(kind, at(since), None, now);
+                self.settled = since;
+                self.known();
+            }
+            Event::Close(ago) if self.incidents.open.is_some() => {
+                let ended = since(self, ago);
+                let author = Default::default();
+                let closed =
+                    self.incidents
+                        .close(Resolution::Recovered, at(ended), author, None, now);
+                let closed = *closed.unwrap();
+                if closed.scope == Scope::Global {
+                    self.down.last_mut().unwrap().1 = Some(ended);
+                }
+                self.settled = ended;
+                self.log.incident(&closed);
+                self.closed.push(closed);
+            }
+            Event::Open(..) | Event::Rescope(_) | Event::Close(_) => {}
+            Event::Restart(away, waits) => self.restart(away, waits),
+        }
+    }
+
+    fn restart(&mut self, away: u64, waits: u64) {
+        self.now += away;
+        self.starts += 1;
+        self.marks_from = self.now + waits;
+        self.marked_minute = None;
+        self.log = UptimeLog::default();
+        self.stored.iter().for_each(|mark| self.log.take(mark));
+        // Some have left the state by now.
+        let left = self.closed.len() / 2;
+        for incident in self.closed.drain(..left) {
+            let outages = outages(&incident);
+            outages.iter().for_each(|outage| self.log.take(outage));
+            self.stored.extend(outages);
+        }
+        let log = &mut self.log;
+        self.closed.iter().for_each(|closed| log.incident(closed));
+        self.known();
+        // Nobody has said how it stands.
+        self.judge(false);
+    }
+
+    /// The seconds that count as observed, by the words of the module.
+    fn observed(&self) -> Vec<u64> {
+        let minutes: BTreeSet<u64> = self.marks.iter().map(|(at, _)| Self::minute(*at)).collect();
+        let told = self.told_apart().into_iter();
+        let unjudged: Vec<_> = told.map(|one| self.unjudged(one)).collect();
+        let is_observed = |second: &u64| {
+            minutes.contains(&Self::minute(*second))
+                && !unjudged.iter().any(|spell| spell.contains(second))
+        };
+        (0..self.now).filter(is_observed).collect()
+    }
+
+    fn has_mark(&self, from: u64, to: Option<u64>) -> bool {
+        let to = to.unwrap_or(self.now);
+        self.marks.iter().any(|(at, _)| (from..to).contains(at))
+    }
+
+    /// The spells as marks tell them apart: what was judged for a moment between two is not seen.
+    fn told_apart(&self) -> Vec<(u64, Option<u64>)> {
+        let mut told: Vec<(u64, Option<u64>)> = Vec::new();
+        for &(from, to) in &self.spells {
+            match told.last_mut() {
+                Some(last)
+                    if self.has_mark(last.0, last.1)
+                        && !self.has_mark(last.1.unwrap(), Some(from)) =>
+                {
+                    last.1 = to;
+                }
+                _ => told.push((from, to)),
+            }
+        }
+        told
+    }
+
+    /// The part of a spell that marks have seen.
+    fn unjudged(&self, (from, to): (u64, Option<u64>)) -> std::ops::Range<u64> {
+        let Some(to) = to else { return from..self.now };
+        let mut met = self.marks.iter().rev();
+        let Some(last) = met.find(|(at, _)| (from..to).contains(at)) else {
+            return from..from;
+        };
+        let next = self.marks.iter().find(|(at, _)| *at >= to).copied();
+        let next = next.unwrap_or((self.now, self.starts));
+        // A start does not know when the last mark before it was.
+        from..if next.1 == last.1 { last.0 } else { next.0 }
+    }
+
+    fn is_down(&self, second: u64) -> bool {
+        let mut down = self.down.iter();
+        down.any(|(from, to)| (*from..to.unwrap_or(self.now)).contains(&second))
+    }
+}
+
+proptest! {
+    #[test]
+    fn figures_are_those_of_an_account_kept_second_by_second(
+        events in prop::collection::vec(event(), 1..40),
+        cut in 0.0..1.0_f64,
+    ) {
+        let mut world = World { judged: true, ..World::default() };
+        events.iter().for_each(|event| world.apply(event));
+        let now = world.now;
+        let all = world.observed();
+        let daily = world.log.at(at(now)).daily(ID, at(0), world.standing(), 2);
+        let down = |parts: &mut dyn Iterator<Item = Duration>| parts.sum::<Duration>();
+        prop_assert_eq!(down(&mut daily.days.iter().map(|day| day.down)), daily.whole.down);
+        let real = (0..now).filter(|second| world.is_down(*second)).count();
+        prop_assert_eq!(down(&mut daily.outages.iter().map(|one| one.down)), secs(real as u64));
+        prop_assert_eq!(daily.outages.len(), daily.whole.outages);
+        prop_assert_eq!(daily.uptime(2), daily.whole.uptime());
+        prop_assert_eq!(daily.uptime(1), daily.days[1].uptime());
+        let [whole] = world.log.at(at(now)).of(ID, at(0), world.standing(), [daily.whole.span]);
+        prop_assert_eq!(whole, daily.whole);
+        for from in [0, (now as f64 * cut) as u64] {
+            let span = Span { from: at(from), to: at(now) };
+            let log = world.log.at(at(now));
+            let [uptime] = log.of(ID, at(0), world.standing(), [span]);
+            let observed = all.iter().filter(|second| **second >= from);
+            let down = observed.clone().filter(|second| world.is_down(**second));
+            let said = (uptime.observed, uptime.down);
+            let real = (secs(observed.count() as u64), secs(down.count() as u64));
+            prop_assert_eq!(said, real, "{}..{}", from, now);
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! `vigilmon status-page …`
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use vigilmon_common::status_page::Slug;
+use vigilmon_proto::v1;
+
+use super::done;
+use crate::client::Client;
+use crate::failure::{Failure, exit};
+use crate::flags::{EmptyText, Flags};
+use crate::output::{self, Format};
+use crate::pages;
+
+mod post;
+mod show;
+
+/// What is done with status pages.
+#[derive(Debug, Subcommand)]
+pub(crate) enum StatusPageCommand {
+    /// A new page that anybody may read; prints its URL
+    Add(AddArgs),
+    /// All pages
+    List,
+    /// One page: its URL, what it shows, how it looks, its posts
+    Show(Named),
+    /// Change it; what is not given stays, '' empties
+    Edit(EditArgs),
+    /// Remove it with its posts
+    Remove(Named),
+    /// Tell its readers something, or take that back
+    Post(post::PostArgs),
+}
+
+/// A status page by name or id.
+#[derive(Args, Debug)]
+pub(crate) struct Named {
+    /// Its name or id
+    #[arg(value_name = "SLUG")]
+    name: String,
+}
+
+/// A new status page.
+#[derive(Args, Debug)]
+#[command(
+    mut_arg("title", |arg| arg.required(true)),
+    mut_arg("monitors", |arg| arg.required(true))
+)]
+pub(crate) struct AddArgs {
+    /// Its name, which its URL ends with: 1 to 60 of a-z, 0-9 and -
+    #[arg(value_name = "SLUG")]
+    name: String,
+    #[command(flatten)]
+    flags: Flags<v1::StatusPage>,
+}
+
+/// A changed status page.
+#[derive(Args, Debug)]
+pub(crate) struct EditArgs {
+    /// Its name or id
+    #[arg(value_name = "SLUG")]
+    name: String,
+    /// A new name, which is also another URL
+    #[arg(long, value_name = "SLUG")]
+    rename: Option<String>,
+    #[command(flatten)]
+    flags: Flags<v1::StatusPage>,
+}
+
+/// Does it; the exit code.
+pub(crate) async fn run(
+    command: &StatusPageCommand,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    match command {
+        StatusPageCommand::Add(args) => add(args, client, format).await,
+        StatusPageCommand::Edit(args) => edit(args, client, format).await,
+        StatusPageCommand::List => {
+            let all = all(client).await?;
+            match format {
+                Format::Table => output::table(
+                    ["NAME…", "TITLE…", "ENTRIES", "URL"],
+                    all.iter().map(show::row).collect(),
+                ),
+                format => output::data(format, &all.iter().map(show::to_json).collect::<Value>()),
+            }
+            Ok(exit::DONE)
+        }
+        StatusPageCommand::Show(Named { name }) => {
+            let page = get(name, client).await?;
+            match format {
+                Format::Table => output::lines(&show::lines(&page)),
+                format => {
+                    let mut value = show::to_json(&page);
+                    value["posts"] = page.posts.iter().map(post::to_json).collect();
+                    output::data(format, &value);
+                }
+            }
+            Ok(exit::DONE)
+        }
+        StatusPageCommand::Remove(Named { name }) => {
+            let request = v1::DeleteStatusPageRequest {
+                project: client.project.clone(),
+                r#ref: name.clone(),
+                etag: String::new(),
+            };
+            client.status_pages().delete_status_page(request).await?;
+            let value = json!({ "name": name, "removed": true });
+            Ok(done(format, &format!("removed {name}"), &value))
+        }
+        StatusPageCommand::Post(args) => post::run(args, client, format).await,
+    }
+}
+
+async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let parsed = args.flags.read(Default::default(), EmptyText::Kept);
+    let page = v1::StatusPage {
+        name: args.name.clone(),
+        ..parsed.message
+    };
+    if !parsed.errors.is_empty() {
+        return Err(parsed.errors.with(alone(page), client).await);
+    }
+    let request = v1::CreateStatusPageRequest {
+        project: client.project.clone(),
+        status_page: Some(page),
+    };
+    let made = client.status_pages().create_status_page(request).await?;
+    let made = made.into_inner();
+    done(format, &made.url, &show::to_json(&made));
+    if format == Format::Table {
+        output::note(&format!("added {}: anybody may read it there", made.name));
+    }
+    Ok(exit::DONE)
+}
+
+async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let parsed = args.flags.read(Default::default(), EmptyText::Clears);
+    let mut paths = parsed.mask;
+    if args.rename.is_some() {
+        paths.push("name".to_owned());
+    }
+    if paths.is_empty() {
+        let hint = "`vigilmon status-page edit --help` lists the flags";
+        return Err(Failure::usage("nothing to change is given", hint));
+    }
+    if !parsed.errors.is_empty() {
+        // What the coordinator finds wrong with the others depends on what is stored.
+        let stored = get(&args.name, client).await?;
+        let mut edited = args.flags.read(stored, EmptyText::Clears);
+        if let Some(rename) = &args.rename
+            && let Err(error) = Slug::parse(rename)
+        {
+            let message = format!("`{rename}` cannot be the name of a page");
+            let refused = Failure::of_field("name", &message, &error.to_string());
+            edited.errors.note::<()>(Err(refused));
+        }
+        return Err(edited.errors.with(alone(edited.message), client).await);
+    }
+    let request = v1::UpdateStatusPageRequest {
+        project: client.project.clone(),
+        r#ref: args.name.clone(),
+        status_page: Some(v1::StatusPage {
+            name: args.rename.clone().unwrap_or_default(),
+            ..parsed.message
+        }),
+        update_mask: Some(prost_types::FieldMask { paths }),
+    };
+    let saved = client.status_pages().update_status_page(request).await?;
+    let saved = saved.into_inner();
+    let text = format!("saved {}: {}", saved.name, saved.url);
+    done(format, &text, &show::to_json(&saved));
+    if args.rename.is_some() {
+        output::note("warning: links, feeds and badges with its former name find nothing now");
+    }
+    Ok(exit::DONE)
+}
+
+/// A configuration of one status page.
+fn alone(page: v1::StatusPage) -> v1::Configuration {
+    v1::Configuration {
+        status_pages: vec![page],
+        ..Default::default()
+    }
+}
+
+async fn get(name: &str, client: &Client) -> Result<v1::StatusPage, Failure> {
+    let request = v1::GetStatusPageRequest {
+        project: client.project.clone(),
+        r#ref: name.to_owned(),
+    };
+    let page = client.status_pages().get_status_page(request).await?;
+    Ok(page.into_inner())
+}
+
+async fn all(client: &Client) -> Result<Vec<v1::StatusPage>, Failure> {
+    pages::all(async |page_token| {
+        let request = v1::ListStatusPagesRequest {
+            project: client.project.clone(),
+            page_size: 0,
+            page_token,
+        };
+        let page = client.status_pages().list_status_pages(request).await?;
+        let page = page.into_inner();
+        Ok((page.status_pages, page.next_page_token))
+    })
+    .await
+}

@@ -1,0 +1,159 @@
+//! `vigilmon status-page post …`
+
+use std::io::Read;
+
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use serde_json::{Value, json};
+use vigilmon_common::status_page::PostStatus;
+use vigilmon_common::text;
+use vigilmon_proto::v1;
+
+use crate::client::Client;
+use crate::commands::{done, shell_word};
+use crate::context;
+use crate::failure::{Failure, exit};
+use crate::format;
+use crate::output::{self, Format};
+
+/// What stands for standard input.
+const STDIN: &str = "-";
+/// Longest text that is read, in bytes; the coordinator says what is too long for a post.
+const READ_MAX: u64 = 1024 * 1024;
+
+/// What the readers of a page are told.
+#[derive(Args, Debug)]
+pub(crate) struct PostArgs {
+    /// The page's name or id
+    #[arg(value_name = "SLUG")]
+    name: String,
+    /// How far the matter is: investigating, identified, monitoring or resolved
+    #[arg(
+        long,
+        value_name = "WORD",
+        required_unless_present = "remove",
+        ignore_case = true,
+        hide_possible_values = true,
+        value_parser = PossibleValuesParser::new(PostStatus::ALL.map(PostStatus::as_str))
+    )]
+    status: Option<String>,
+    /// What readers should know, at most 4,000 characters; URLs become links. @FILE reads a file, - standard
+    /// input
+    #[arg(
+        long,
+        value_name = "TEXT",
+        required_unless_present = "remove",
+        allow_hyphen_values = true
+    )]
+    text: Option<String>,
+    /// Take back the post of this number instead, as `status-page show` has it
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["status", "text"])]
+    remove: Option<u64>,
+}
+
+/// Does it; the exit code.
+pub(super) async fn run(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    match args.remove {
+        Some(number) => remove(args, number, client, format).await,
+        None => post(args, client, format).await,
+    }
+}
+
+async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let status = args.status.as_deref().unwrap_or_default();
+    let named = |one: &PostStatus| one.as_str().eq_ignore_ascii_case(status);
+    let status = PostStatus::ALL.into_iter().find(named);
+    let request = v1::CreatePostRequest {
+        project: client.project.clone(),
+        r#ref: args.name.clone(),
+        post: Some(v1::StatusPagePost {
+            status: status.map_or(0, |status| v1::PostStatus::from(status).into()),
+            text: read(args.text.as_deref().unwrap_or_default())?,
+            ..Default::default()
+        }),
+    };
+    let made = client.status_pages().create_post(request).await?;
+    let made = made.into_inner();
+    let (number, word) = (made.number, status_word(&made));
+    let text = format!("post {number} on {}: {word}", args.name);
+    let code = done(format, &text, &to_json(&made));
+    if format == Format::Table && status != Some(PostStatus::Resolved) {
+        let name = shell_word(&args.name);
+        output::note(&format!(
+            "hint: the page does not say that all is well until `vigilmon status-page post {name} --status resolved \
+             --text TEXT`"
+        ));
+    }
+    Ok(code)
+}
+
+async fn remove(
+    args: &PostArgs,
+    number: u64,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    let request = v1::DeletePostRequest {
+        project: client.project.clone(),
+        r#ref: args.name.clone(),
+        number,
+    };
+    client.status_pages().delete_post(request).await?;
+    let value = json!({ "name": args.name, "number": number, "removed": true });
+    let text = format!("removed post {number} of {}", args.name);
+    Ok(done(format, &text, &value))
+}
+
+/// The text that a flag gives: as it is, from `@FILE`, or from standard input.
+fn read(given: &str) -> Result<String, Failure> {
+    if let Some(path) = given.strip_prefix('@') {
+        let text = context::file("--text", path, READ_MAX);
+        return text.map_err(|failure| Failure {
+            hint: "@ begins the name of a file; a text that begins with it goes through --text -"
+                .to_owned(),
+            ..failure
+        });
+    }
+    if given != STDIN {
+        return Ok(given.to_owned());
+    }
+    let wrong = |why: &str| Failure::new(exit::FAILED, format!("--text: standard input {why}"), "");
+    let mut bytes = Vec::new();
+    let input = std::io::stdin().take(READ_MAX + 1).read_to_end(&mut bytes);
+    input.map_err(|error| wrong(&format!("cannot be read: {error}")))?;
+    if bytes.len() as u64 > READ_MAX {
+        return Err(wrong("is longer than 1 MiB"));
+    }
+    let text = text::decode(&bytes).map_err(|error| wrong(&error.to_string()))?;
+    Ok(text.into_owned())
+}
+
+/// A post in lines, below the head of all.
+pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
+    let time = format::time_text(post.create_time.as_ref());
+    let mut lines = vec![format!(
+        "    {:>3}  {time} UTC  {}",
+        post.number,
+        status_word(post)
+    )];
+    let text = post
+        .text
+        .lines()
+        .map(|line| format::wrapped("         ", line));
+    lines.extend(text.flatten().map(|line| line.trim_end().to_owned()));
+    lines
+}
+
+/// A post as JSON has it.
+pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
+    json!({
+        "number": post.number,
+        "at": format::time_json(post.create_time.as_ref()),
+        "status": status_word(post),
+        "text": post.text,
+    })
+}
+
+fn status_word(post: &v1::StatusPagePost) -> String {
+    format::word(post.status().as_str_name(), "POST_STATUS_")
+}

@@ -1,0 +1,144 @@
+//! A status page as it is shown.
+
+use serde_json::{Value, json};
+use vigilmon_common::status_page::{EntryParts, Logo, LogoKind};
+use vigilmon_proto::keys::STATUS_PAGE;
+use vigilmon_proto::v1;
+
+use super::post;
+use crate::format;
+
+/// Most posts that people are shown.
+const POSTS_SHOWN: usize = 10;
+
+/// One line of `status-page list`.
+pub(super) fn row(page: &v1::StatusPage) -> [String; 4] {
+    [
+        page.name.clone(),
+        page.title.clone(),
+        page.monitors.len().to_string(),
+        page.url.clone(),
+    ]
+}
+
+/// What `status-page show` prints. Entries read as `--monitors` takes them.
+pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
+    let mut lines = format::wrapped(&format!("{}: ", page.name), &page.title);
+    let mut say = |label: &str, value: &str| {
+        lines.extend(format::wrapped(&format!("  {label:<10}"), value));
+    };
+    say("url", &page.url);
+    if page.monitors.is_empty() {
+        say("shows", "nothing");
+    }
+    for (place, entry) in page.monitors.iter().enumerate() {
+        say(if place == 0 { "shows" } else { "" }, entry);
+    }
+    if let Some(logo) = logo(page) {
+        let kind = match logo.kind {
+            LogoKind::Png => "PNG",
+            LogoKind::Svg => "SVG",
+        };
+        say("logo", &format!("{kind}, {} bytes", logo.bytes.len()));
+    }
+    if !page.accent.is_empty() {
+        say("accent", &page.accent);
+    }
+    say("language", &language(page));
+    if !page.host.is_empty() {
+        say("host", &page.host);
+    }
+    if page.posts.is_empty() {
+        say("posts", "none");
+        return lines;
+    }
+    lines.push("  posts".to_owned());
+    lines.extend(page.posts.iter().take(POSTS_SHOWN).flat_map(post::lines));
+    let older = page.posts.len().saturating_sub(POSTS_SHOWN);
+    if older > 0 {
+        lines.push(format!("    {older} older: -o json has all"));
+    }
+    lines
+}
+
+/// A status page as JSON has it, without its posts.
+pub(super) fn to_json(page: &v1::StatusPage) -> Value {
+    let logo = logo(page);
+    json!({
+        "id": page.id,
+        "name": page.name,
+        "title": page.title,
+        "url": page.url,
+        "entries": page.monitors.iter().map(|text| entry(text)).collect::<Value>(),
+        "logo": logo.map(|logo| json!({
+            "media_type": logo.kind.media_type(),
+            "bytes": logo.bytes.len(),
+        })),
+        "accent": format::text(&page.accent),
+        "language": language(page),
+        "host": format::text(&page.host),
+        "created_at": format::time_json(page.create_time.as_ref()),
+        "etag": page.etag,
+    })
+}
+
+fn entry(text: &str) -> Value {
+    let EntryParts {
+        group,
+        name,
+        public,
+    } = EntryParts::of(text);
+    json!({ "group": group, "name": public.unwrap_or(name), "monitor": name })
+}
+
+fn logo(page: &v1::StatusPage) -> Option<Logo> {
+    Logo::parse(&page.logo).ok()
+}
+
+fn language(page: &v1::StatusPage) -> String {
+    let key = STATUS_PAGE.key("language");
+    key.map_or_else(String::new, |key| key.texts(page).concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_is_readable_at_80_columns_and_shows_its_newest_posts() {
+        let post = |number| v1::StatusPagePost {
+            number,
+            status: v1::PostStatus::Identified.into(),
+            text: "A cause that takes many words. ".repeat(5) + "\n\nThe end.",
+            ..Default::default()
+        };
+        let page = v1::StatusPage {
+            name: "acme".to_owned(),
+            title: "Everything that Acme runs ".repeat(4),
+            monitors: vec!["Core/api=Public API".to_owned(), "shop".to_owned()],
+            posts: (1..=12).rev().map(post).collect(),
+            ..Default::default()
+        };
+        let lines = lines(&page);
+        let is_wide = |line: &&String| line.chars().count() > format::COLUMNS;
+        assert_eq!(lines.iter().find(is_wide), None);
+        let has = |text: &str| lines.iter().any(|line| line == text);
+        assert!(
+            has("  shows     Core/api=Public API") && has("            shop"),
+            "{lines:#?}"
+        );
+        assert!(has("      3  - UTC  identified") && !has("      2  - UTC  identified"));
+        assert_eq!(lines.last().unwrap(), "    2 older: -o json has all");
+    }
+
+    #[test]
+    fn an_entry_has_its_parts() {
+        let of = |group, name, monitor| json!({ "group": group, "name": name, "monitor": monitor });
+        assert_eq!(entry("api"), of(None::<&str>, "api", "api"));
+        assert_eq!(entry("Core/api"), of(Some("Core"), "api", "api"));
+        assert_eq!(
+            entry("Core/api=Public API"),
+            of(Some("Core"), "Public API", "api")
+        );
+    }
+}

@@ -1,0 +1,233 @@
+//! `vigilmon uptime`
+
+use std::time::Duration;
+
+use clap::Args;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use serde_json::{Map, Value, json};
+use vigilmon_common::duration;
+use vigilmon_common::time::Time;
+use vigilmon_proto::convert::timestamp;
+use vigilmon_proto::v1;
+
+use crate::client::Client;
+use crate::failure::{Failure, exit};
+use crate::format;
+use crate::output::{self, Format, Output};
+use crate::pages;
+
+/// The fields of a row, in the order of the columns of CSV.
+const FIELDS: [&str; 8] = [
+    "name",
+    "since",
+    "until",
+    "uptime_percent",
+    "coverage_percent",
+    "observed_seconds",
+    "down_seconds",
+    "outages",
+];
+
+/// For how much of the time monitors and heartbeats were up
+///
+/// Down is the time of global incidents. What was not observed is neither up nor down. Dates are UTC
+/// unless they name an offset, and begin at midnight.
+#[derive(Args, Debug)]
+pub(crate) struct UptimeArgs {
+    /// Of these; all when absent
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+    /// From then on: a date, such as 2026-11-01 or '2026-11-01 08:00', or how long ago, such as 7d;
+    /// 30 days when absent
+    #[arg(long, value_name = "DATE", value_parser = moment)]
+    since: Option<Moment>,
+    /// Up to then; now when absent
+    #[arg(long, value_name = "DATE", value_parser = moment)]
+    until: Option<Moment>,
+}
+
+/// A time as people give it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Moment {
+    Ago(Duration),
+    At(Time),
+}
+
+impl Moment {
+    fn time(self) -> Time {
+        match self {
+            Self::Ago(age) => format::now() - age,
+            Self::At(time) => time,
+        }
+    }
+}
+
+fn moment(text: &str) -> Result<Moment, String> {
+    let text = text.trim();
+    if let Ok(age) = duration::parse(text) {
+        return Ok(Moment::Ago(age));
+    }
+    if let Ok(time) = Time::parse_rfc3339(text) {
+        return Ok(Moment::At(time));
+    }
+    let local: Option<DateTime> = text.parse().ok();
+    let at = local.and_then(|local| local.to_zoned(TimeZone::UTC).ok());
+    let at = at.map(|at| Moment::At(Time::from_millis(at.timestamp().as_millisecond())));
+    at.ok_or_else(|| {
+        let is_date = text.get(4..5) == Some("-") && text.len() >= "2026-11-01".len();
+        let cause = if is_date { "there is no such day or time; " } else { "" };
+        format!(
+            "{cause}write a date like 2026-11-01 or '2026-11-01 08:00', or how long ago in days, hours, \
+             minutes or seconds, like 30d"
+        )
+    })
+}
+
+/// Does it; the exit code.
+pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> Result<u8, Failure> {
+    let time = |moment: Option<Moment>| moment.map(|moment| timestamp(moment.time()));
+    let wanted = v1::GetUptimeRequest {
+        project: client.project.clone(),
+        refs: args.names.clone(),
+        since: time(args.since),
+        until: time(args.until),
+        page_size: i32::MAX,
+        page_token: String::new(),
+    };
+    let all = pages::all(async |page_token| {
+        let request = v1::GetUptimeRequest {
+            page_token,
+            ..wanted.clone()
+        };
+        let page = client.results().get_uptime(request).await?.into_inner();
+        Ok((page.uptimes, page.next_page_token))
+    })
+    .await?;
+    let values = || all.iter().map(to_json).collect::<Vec<Value>>();
+    match output.format() {
+        None => output::csv(&FIELDS, &values()),
+        Some(Format::Table) => output::table(
+            [
+                "NAME…",
+                "UPTIME",
+                "DOWN FOR",
+                "OUTAGES",
+                "OBSERVED",
+                "SINCE (UTC)",
+            ],
+            all.iter().map(row).collect(),
+        ),
+        Some(format) => output::data(format, &values().into()),
+    }
+    Ok(exit::DONE)
+}
+
+fn to_json(uptime: &v1::Uptime) -> Value {
+    json!({
+        "name": uptime.name,
+        "since": format::time_json(uptime.since.as_ref()),
+        "until": format::time_json(uptime.until.as_ref()),
+        "uptime_percent": uptime.uptime_percent,
+        "coverage_percent": uptime.coverage_percent,
+        "observed_seconds": format::seconds(format::span(uptime.observed.as_ref())),
+        "down_seconds": format::seconds(format::span(uptime.down.as_ref())),
+        "outages": uptime.outages,
+    })
+}
+
+fn row(uptime: &v1::Uptime) -> [String; 6] {
+    let down = format::span(uptime.down.as_ref()).unwrap_or_default();
+    [
+        uptime.name.clone(),
+        percent(uptime.uptime_percent),
+        match uptime.uptime_percent {
+            Some(_) if down.is_zero() => "0s".to_owned(),
+            Some(_) => format::lasting(down),
+            None => "-".to_owned(),
+        },
+        uptime.outages.to_string(),
+        percent(uptime.coverage_percent),
+        format::minute_text(uptime.since.as_ref()),
+    ]
+}
+
+/// A share for people: `99.95 %`.
+fn percent(share: Option<f64>) -> String {
+    match share {
+        None => "-".to_owned(),
+        Some(share) if share >= 100.0 => "100 %".to_owned(),
+        Some(share) => format!("{share:.2} %"),
+    }
+}
+
+/// What `show` says of a monitor or heartbeat: the uptime of each span.
+pub(super) fn recent_json(recent: &[v1::RecentUptime]) -> Value {
+    let spans = recent.iter();
+    let spans = spans.map(|one| (one.span.clone(), json!(one.uptime_percent)));
+    Value::Object(spans.collect::<Map<_, _>>())
+}
+
+/// The same for people: `24h 100 %, 7d 99.95 %`, with how much was observed where that is not all.
+pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
+    if recent.is_empty() {
+        return Vec::new();
+    }
+    let said = |one: &v1::RecentUptime| {
+        let (span, uptime) = (&one.span, percent(one.uptime_percent));
+        match (one.uptime_percent, one.coverage_percent) {
+            (None, _) => format!("{span} not observed"),
+            (Some(_), Some(share)) if share < 100.0 => {
+                format!("{span} {uptime} ({} observed)", percent(Some(share)))
+            }
+            (Some(_), _) => format!("{span} {uptime}"),
+        }
+    };
+    format::filled("uptime", recent.iter().map(said), ", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_date_is_read_as_people_write_it() {
+        let at = |text: &str| match moment(text) {
+            Ok(Moment::At(time)) => time.to_rfc3339(),
+            other => format!("{other:?}"),
+        };
+        assert_eq!(at("2026-11-01"), "2026-11-01T00:00:00.000Z");
+        assert_eq!(at(" 2026-11-01 08:00 "), "2026-11-01T08:00:00.000Z");
+        assert_eq!(at("2026-11-01T08:00:30"), "2026-11-01T08:00:30.000Z");
+        assert_eq!(at("2026-11-01T08:00:00+01:00"), "2026-11-01T07:00:00.000Z");
+        assert_eq!(at("2026-11-01T08:00:00Z"), "2026-11-01T08:00:00.000Z");
+        let age = Duration::from_hours(30 * 24);
+        assert_eq!(moment("30d"), Ok(Moment::Ago(age)));
+        for bad in ["", "yesterday", "2026-13-01", "01.11.2026", "30"] {
+            let refused = moment(bad).unwrap_err();
+            assert!(refused.contains("2026-11-01 08:00"), "{bad}: {refused}");
+        }
+        let refused = moment("2026-11-31").unwrap_err();
+        assert!(refused.starts_with("there is no such day"), "{refused}");
+    }
+
+    #[test]
+    fn coverage_is_said_where_it_is_not_all() {
+        let recent = |span: &str, uptime_percent, coverage_percent| v1::RecentUptime {
+            span: span.to_owned(),
+            uptime_percent,
+            coverage_percent,
+        };
+        let all = [
+            recent("24h", Some(100.0), Some(100.0)),
+            recent("7d", Some(99.9), Some(12.5)),
+            recent("30d", None, Some(0.0)),
+        ];
+        let said = "  uptime    24h 100 %, 7d 99.90 % (12.50 % observed), 30d not observed";
+        assert_eq!(recent_lines(&all), [said]);
+        assert_eq!(
+            recent_json(&all),
+            json!({ "24h": 100.0, "7d": 99.9, "30d": null })
+        );
+    }
+}

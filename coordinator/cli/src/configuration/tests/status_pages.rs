@@ -1,0 +1,136 @@
+//! Status pages in files: their entries, and the pictures that files name.
+
+use super::*;
+
+const SVG: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\"/>";
+
+/// Reads a file that lies in a folder.
+fn read_in(folder: &Path, text: &str) -> Read {
+    let file = File {
+        folder: folder.to_owned(),
+        ..file("conf/a.yaml", text)
+    };
+    read_texts(vec![file], &|_| None)
+}
+
+#[test]
+fn a_page_is_read_and_written_as_it_was() {
+    let given = right(
+        "
+status_pages:
+  - {name: acme, title: Acme, monitors: ['Core/api=Public API', shop], accent: '#1f5f8b',
+     language: de, host: status.example.com}
+  - {name: small, title: Small, monitors: api, language: en}
+",
+    );
+    let [acme, small] = &given.status_pages[..] else {
+        panic!("{given:?}");
+    };
+    assert_eq!(acme.monitors, ["Core/api=Public API", "shop"]);
+    assert_eq!(acme.language(), v1::Language::De);
+    assert_eq!(small.monitors, ["api"]);
+    let text = serde_saphyr::to_string(&document(&given)).unwrap();
+    assert!(!text.contains("language: en"), "{text}");
+    let again = right(&text);
+    assert_eq!(again.status_pages[0], *acme);
+}
+
+#[test]
+fn the_example_of_the_documentation_is_right() {
+    let page = include_str!("../../../../../docs/status-pages.md");
+    let (_, example) = page.split_once("```yaml\n").unwrap();
+    let (example, _) = example.split_once("```").unwrap();
+    let read = right(example);
+    assert_eq!(
+        read.status_pages[0].monitors,
+        ["Core/api=Public API", "shop"]
+    );
+}
+
+#[test]
+fn a_logo_lies_beside_the_file_that_names_it() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("images")).unwrap();
+    std::fs::write(folder.path().join("images/logo.svg"), SVG).unwrap();
+    let page = "status_pages: [{name: acme, title: Acme, monitors: [api], logo: images/logo.svg}]";
+    let read = read_in(folder.path(), page);
+    assert_eq!(read.problems.lines(), [""; 0]);
+    let logo = &read.wanted.status_pages[0].logo;
+    assert!(logo.starts_with("data:image/svg+xml;base64,"), "{logo}");
+    let written = serde_saphyr::to_string(&document(&read.wanted)).unwrap();
+    let elsewhere = right(&written);
+    assert_eq!(&elsewhere.status_pages[0].logo, logo, "{written}");
+}
+
+#[test]
+fn a_logo_that_is_none_is_said_with_its_place_and_once() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("notes.txt"), "no picture").unwrap();
+    let mut read = read_in(
+        folder.path(),
+        "status_pages:
+  - name: a
+    title: A
+    monitors: [api]
+    logo: missing.png
+  - {name: b, title: B, monitors: [api], logo: notes.txt}
+  - {name: c, title: C, monitors: [api], logo: [x]}
+",
+    );
+    read.problems.take_coordinators(vec![v1::ConfigProblem {
+        field: "status_pages[0].logo".to_owned(),
+        message: "is missing".to_owned(),
+        remedy: String::new(),
+    }]);
+    let said = read.problems.lines();
+    let begins = "conf/a.yaml:5:11: status page a: logo: missing.png cannot be read: ";
+    assert!(said[0].starts_with(begins), "{said:?}");
+    assert_eq!(
+        said[1..],
+        [
+            "conf/a.yaml:6:48: status page b: logo: notes.txt: it is neither a PNG nor an SVG; give an SVG or PNG file",
+            "conf/a.yaml:7:48: status page c: logo: a text is expected, not a list",
+        ]
+    );
+}
+
+#[test]
+fn small_files_cannot_name_more_pictures_than_fit() {
+    let folder = tempfile::tempdir().unwrap();
+    let svg = format!("{SVG}<!--{}-->", "x".repeat(99_000));
+    std::fs::write(folder.path().join("logo.svg"), svg).unwrap();
+    let page = |n: usize| format!("- {{name: p{n}, title: P, monitors: [api], logo: logo.svg}}\n");
+    let pages: String = (0..200).map(page).collect();
+    let read = read_in(folder.path(), &format!("status_pages:\n{pages}"));
+    let said = read.problems.lines();
+    assert!(
+        said[0].contains("all pictures together are too large"),
+        "{said:?}"
+    );
+    assert!((50..150).contains(&said.len()), "{}", said.len());
+}
+
+#[test]
+fn an_entry_that_the_coordinator_does_not_know_is_led_back_to_its_place() {
+    let mut read = texts(&[(
+        "a.yaml",
+        "status_pages:
+  - name: acme
+    title: Acme
+    monitors:
+      - api
+      - Core/shpo=Shop
+",
+    )]);
+    read.problems.take_coordinators(vec![v1::ConfigProblem {
+        field: "status_pages[0].monitors".to_owned(),
+        message: "there is no monitor or heartbeat `shpo`".to_owned(),
+        remedy: "add it first".to_owned(),
+    }]);
+    assert_eq!(
+        read.problems.lines(),
+        [
+            "a.yaml:6:9: status page acme: monitors: there is no monitor or heartbeat `shpo`; add it first"
+        ]
+    );
+}

@@ -1,0 +1,81 @@
+//! Certificates and keys as flags and configuration files name them: a file, `env:NAME`, or the PEM itself, which
+//! `export` writes.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use vigilmon_runtime::files;
+
+/// The PEM; an empty text is none. Files are named relative to the folder.
+///
+/// # Errors
+/// It cannot be read. The message shows nothing of a key.
+pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
+    let given = given.trim();
+    if given.is_empty() || is_pem(given) {
+        return Ok(given.to_owned());
+    }
+    if let Some(name) = given.strip_prefix("env:") {
+        return match std::env::var(name) {
+            Ok(text) if is_pem(&text) => Ok(text),
+            Ok(_) => Err(format!(
+                "the variable {name} holds no PEM; it begins with -----BEGIN"
+            )),
+            Err(_) => Err(format!("the variable {name} is not set; export it first")),
+        };
+    }
+    let path = folder.join(given.strip_prefix('@').unwrap_or(given));
+    let shown = path.display();
+    // Read once: it may be a pipe.
+    let text = files::text(&path, files::VALUE_MAX).map_err(|error| match error.kind() {
+        ErrorKind::Other => format!("{shown}: {error}; {MAKE_PEM}"),
+        _ => format!("cannot read {shown}: {error}"),
+    })?;
+    match is_pem(&text) {
+        true => Ok(text),
+        false => Err(format!("{shown} holds no PEM; it begins with -----BEGIN")),
+    }
+}
+
+/// What to do about a file that is no text.
+const MAKE_PEM: &str = "if it is binary, make PEM of it: openssl x509 -inform der -in FILE, of .p12 and .pfx openssl \
+                        pkcs12 -nodes -in FILE";
+
+fn is_pem(text: &str) -> bool {
+    text.contains("-----BEGIN")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pem_is_a_file_beside_the_one_that_names_it_or_the_text_itself() {
+        let folder = tempfile::tempdir().unwrap();
+        let pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----";
+        std::fs::write(folder.path().join("ca.pem"), pem).unwrap();
+        std::fs::write(folder.path().join("ca.der"), [0x30, 0x82, 0xff, 0xfe]).unwrap();
+        std::fs::write(folder.path().join("empty"), "").unwrap();
+        let chain = format!("0 s:CN = example.com\n{pem}");
+        std::fs::write(folder.path().join("chain"), &chain).unwrap();
+        let read = |given: &str| read(given, folder.path());
+        for given in ["ca.pem", "@ca.pem", pem] {
+            assert_eq!(read(given).as_deref(), Ok(pem), "{given}");
+        }
+        assert_eq!(
+            read("chain"),
+            Ok(chain),
+            "as `openssl s_client -showcerts` prints it"
+        );
+        assert_eq!(read(" ").as_deref(), Ok(""));
+        for (given, said) in [
+            ("ca.der", "make PEM of it: openssl x509"),
+            ("empty", "PEM"),
+            ("gone.pem", "cannot read"),
+            ("env:VIGILMON_NO_SUCH_VARIABLE", "is not set"),
+        ] {
+            let wrong = read(given).unwrap_err();
+            assert!(wrong.contains(said), "{given}: {wrong}");
+        }
+    }
+}

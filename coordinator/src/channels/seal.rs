@@ -1,0 +1,175 @@
+//! What users send as channels: its secrets are checked and sealed here, before the engine sees
+//! them, and leave the coordinator only towards the receiver.
+
+use std::sync::Arc;
+
+use vigilmon_common::notify::channel::{ChannelKind, Sealed};
+use vigilmon_common::notify::service;
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::channel::post_from_wire;
+use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::v1;
+use vigilmon_proto::v1::channel::Kind;
+use vigilmon_runtime::random;
+
+use super::Checker;
+use crate::engine::CommandError;
+
+/// A channel's kind, checked and sealed, and a secret that was made for it, to be shown once.
+pub(crate) type Checked = (ChannelKind, Option<String>);
+
+impl Checker {
+    /// As [`Self::seal`], on a thread where it may wait: a mail relay may be asked about an address.
+    ///
+    /// # Errors
+    /// The coordinator is stopping.
+    pub(crate) async fn seal_waiting(
+        self: &Arc<Self>,
+        given: Option<Kind>,
+        stored: Option<ChannelKind>,
+        problems: &mut Problems,
+    ) -> Result<Option<Checked>, CommandError> {
+        let checker = Arc::clone(self);
+        let work = tokio::task::spawn_blocking(move || {
+            let mut found = Problems::none();
+            let sealed = checker.seal(given.as_ref(), stored.as_ref(), &mut found);
+            (sealed, found)
+        });
+        let sealed = work.await;
+        let (sealed, found) =
+            sealed.map_err(|error| CommandError::Unavailable(error.to_string()))?;
+        problems.extend(found);
+        Ok(sealed)
+    }
+
+    /// Checks and seals a kind; `None` with at least one problem noted. Secrets that come masked
+    /// are those of `stored`, if that is of the same kind. One that comes again stays sealed as it
+    /// is, so that a kind which is meant to be the same is equal.
+    pub(crate) fn seal(
+        &self,
+        given: Option<&Kind>,
+        stored: Option<&ChannelKind>,
+        problems: &mut Problems,
+    ) -> Option<Checked> {
+        let kind = match given {
+            Some(Kind::Webhook(webhook)) => return self.webhook(webhook, stored, problems),
+            Some(Kind::Email(email)) => ChannelKind::Email {
+                to: noted(self.email(&email.to), problems)?,
+            },
+            Some(Kind::Inbox(_)) if stored == Some(&ChannelKind::Inbox) => ChannelKind::Inbox,
+            Some(Kind::Inbox(_)) => {
+                let message = "only the demonstration has an inbox";
+                problems.add("inbox", message, "use `up --demo`");
+                return None;
+            }
+            Some(post) => {
+                let (service, url) = post_from_wire(post)?;
+                let kept = match stored {
+                    Some(ChannelKind::Post {
+                        service: of,
+                        shown,
+                        url,
+                    }) if *of == service => Some((shown, url)),
+                    Some(_) | None => None,
+                };
+                let (shown, url) = noted(self.receiver(service.name, url, kept), problems)?;
+                ChannelKind::Post {
+                    service,
+                    shown,
+                    url,
+                }
+            }
+            None => {
+                let remedy = format!("give one of {}", ChannelKind::choices().join(", "));
+                problems.add("kind", "a channel needs a kind", remedy);
+                return None;
+            }
+        };
+        Some((kind, None))
+    }
+
+    /// A URL as it was meant, sealed. One that its service cannot take is refused, unless the
+    /// channel has it already: what was configured earlier goes on working.
+    fn receiver(
+        &self,
+        kind: &str,
+        text: &str,
+        kept: Option<(&String, &Sealed)>,
+    ) -> Result<(String, Sealed), Problems> {
+        let field = format!("{kind}.url");
+        if text == MASK {
+            let (shown, url) = kept.ok_or_else(|| not_stored(&field))?;
+            return Ok((shown.clone(), url.clone()));
+        }
+        let text = service::pasted_url(text);
+        let (shown, url) = self.url(kind, &text)?;
+        if let Some((_, kept)) = kept.filter(|(_, kept)| self.same(kept, &url)) {
+            return Ok((shown, kept.clone()));
+        }
+        match service::misplaced(kind, &text) {
+            Some(wrong) => Err(problem(&field, wrong.message, wrong.remedy)),
+            None => Ok((shown, url)),
+        }
+    }
+
+    fn webhook(
+        &self,
+        given: &v1::WebhookChannel,
+        stored: Option<&ChannelKind>,
+        problems: &mut Problems,
+    ) -> Option<Checked> {
+        let (kept_url, kept_secret) = match stored {
+            Some(ChannelKind::Webhook { shown, url, secret }) => (Some((shown, url)), Some(secret)),
+            Some(_) | None => (None, None),
+        };
+        let url = self.receiver("webhook", &given.url, kept_url);
+        let secret = match (given.secret.as_str(), kept_secret) {
+            (MASK | "", Some(kept)) => Ok((kept.clone(), None)),
+            (MASK, None) => Err(not_stored("webhook.secret")),
+            ("", None) => self.webhook_secret(None, random::bytes()),
+            (secret, kept) => {
+                let sealed = self.webhook_secret(Some(secret), random::bytes());
+                sealed.map(|(sealed, made)| match kept {
+                    Some(kept) if self.same(kept, &sealed) => (kept.clone(), made),
+                    Some(_) | None => (sealed, made),
+                })
+            }
+        };
+        let url = noted(url, problems);
+        let secret = noted(secret, problems);
+        let ((shown, url), (secret, made)) = (url?, secret?);
+        Some((ChannelKind::Webhook { shown, url, secret }, made))
+    }
+
+    /// Sealing twice gives two texts: secrets are the same when they open to the same.
+    fn same(&self, one: &Sealed, other: &Sealed) -> bool {
+        match (self.key.unseal(&one.0), self.key.unseal(&other.0)) {
+            (Ok(one), Ok(other)) => *one == *other,
+            (Ok(_) | Err(_), _) => false,
+        }
+    }
+}
+
+/// A `…` that stands for nothing.
+fn not_stored(field: &str) -> Problems {
+    let message = "`…` stands for a value that is not stored";
+    problem(field, message, "give the value")
+}
+
+fn problem(field: &str, message: impl Into<String>, remedy: impl Into<String>) -> Problems {
+    let mut problems = Problems::none();
+    problems.add(field, message, remedy);
+    problems
+}
+
+/// A secret that was made is shown in the answer that made it, and never again.
+pub(crate) fn show_once(mut channel: v1::Channel, made: Option<String>) -> v1::Channel {
+    if let (Some(Kind::Webhook(webhook)), Some(made)) = (&mut channel.kind, made) {
+        webhook.secret = made;
+    }
+    channel
+}
+
+fn noted<T>(result: Result<T, Problems>, problems: &mut Problems) -> Option<T> {
+    result.map_err(|more| problems.extend(more)).ok()
+}

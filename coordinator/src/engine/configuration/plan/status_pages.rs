@@ -1,0 +1,72 @@
+//! The part of a plan on status pages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::name::Name;
+use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_taken};
+
+use super::{Planner, Save, Watched};
+
+impl Planner<'_> {
+    pub(super) fn status_pages(&mut self, wanted: &[StatusPageDraft], watched: &Watched) {
+        let all = self.input.on.watched_names().into_iter();
+        let all = all.chain(self.out.saved_names());
+        let ids: BTreeMap<Name, MonitorId> = all.map(|(id, name)| (name, id)).collect();
+        let find = |reference: &str| {
+            let name = watched.find(reference)?;
+            // One that is wrong has none: the plan is refused for that.
+            let id = ids.get(&name).copied();
+            Some((id.unwrap_or(MonitorId::from_bytes([0; 16])), name))
+        };
+        let known = Known {
+            watched: &find,
+            public_url: self.input.public_url,
+        };
+        let mut seen = BTreeSet::new();
+        let mut pages: Vec<(usize, StatusPage)> = Vec::new();
+        for (index, draft) in wanted.iter().enumerate() {
+            let at = format!("status_pages[{index}]");
+            let mut page = match draft.check(&known) {
+                Ok(page) => page,
+                Err(below) => {
+                    self.note_below(&at, below);
+                    continue;
+                }
+            };
+            if !seen.insert(page.slug.clone()) {
+                self.twice(&at, page.slug.as_str());
+                continue;
+            }
+            let mut stored = self.input.on.status_pages.values();
+            match stored.find(|one| one.slug == page.slug) {
+                Some(former) => {
+                    page.id = former.id;
+                    page.created_at = former.created_at;
+                    page.version = former.version;
+                    page.posted = former.posted;
+                }
+                None => {
+                    page.id = self.new_id(StatusPageId::new);
+                    page.created_at = self.input.now;
+                    page.version = 1;
+                }
+            }
+            pages.push((index, page));
+        }
+        let mut all = self.input.on.status_pages.clone();
+        all.extend(pages.iter().map(|(_, page)| (page.id, page.clone())));
+        for (index, mut page) in pages {
+            if let Some(taken) = host_taken(&page, all.values()) {
+                self.note_below(&format!("status_pages[{index}]"), taken.into());
+            }
+            let former = self.input.on.status_pages.get(&page.id).cloned();
+            if former.as_ref() == Some(&page) {
+                self.out.unchanged += 1;
+                continue;
+            }
+            page.version += u64::from(former.is_some());
+            self.out.status_pages.push(Save { former, now: page });
+        }
+    }
+}

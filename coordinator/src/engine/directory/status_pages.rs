@@ -1,0 +1,133 @@
+//! Status pages by id, by name and by host. What is removed disappears from them.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::name::Name;
+use vigilmon_common::status_page::{Post, StatusPage};
+use vigilmon_common::time::Time;
+
+use super::Directory;
+use crate::store::State;
+
+/// A status page with its posts.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PublicPage {
+    /// The page.
+    pub page: StatusPage,
+    /// Its posts, the oldest first.
+    pub posts: Vec<Post>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct StatusPages {
+    pages: BTreeMap<StatusPageId, Arc<PublicPage>>,
+    /// Those with a host name of their own: every request is compared with them.
+    by_host: HashMap<String, StatusPageId>,
+}
+
+impl StatusPages {
+    fn put(&mut self, one: PublicPage) {
+        let id = one.page.id;
+        self.by_host.retain(|_, of| *of != id);
+        let host = one.page.host.clone();
+        self.by_host.extend(host.map(|host| (host, id)));
+        self.pages.insert(id, Arc::new(one));
+    }
+
+    /// A monitor or heartbeat is gone.
+    pub(super) fn forget(&mut self, watched: MonitorId) {
+        let shows = |one: &PublicPage| one.page.entries.iter().any(|e| e.watched == watched);
+        for one in self.pages.values_mut().filter(|one| shows(one)) {
+            let entries = &mut Arc::make_mut(one).page.entries;
+            entries.retain(|entry| entry.watched != watched);
+        }
+    }
+}
+
+impl Directory {
+    pub(super) fn load_status_pages(&mut self, state: &State) {
+        for page in state.status_pages.values() {
+            let mut page = page.clone();
+            page.entries
+                .retain(|entry| self.watched_name(entry.watched).is_some());
+            let posts = state.posts.range((page.id, 0)..=(page.id, u64::MAX));
+            let posts = posts.map(|(_, post)| post.clone()).collect();
+            let one = PublicPage { page, posts };
+            self.status_pages.put(one);
+        }
+    }
+
+    /// What a monitor or heartbeat is called.
+    #[must_use]
+    pub fn watched_name(&self, id: MonitorId) -> Option<Name> {
+        let monitor = self.monitor_by_id(id).map(|one| &one.spec.name);
+        let heartbeat = || self.heartbeat_by_id(id).map(|one| &one.spec.name);
+        monitor.or_else(heartbeat).cloned()
+    }
+
+    /// Since when a monitor or heartbeat exists.
+    #[must_use]
+    pub fn watched_since(&self, id: MonitorId) -> Option<Time> {
+        let monitor = self.monitor_by_id(id).map(|one| one.created_at);
+        monitor.or_else(|| Some(self.heartbeat_by_id(id)?.created_at))
+    }
+
+    /// The monitor or heartbeat that a name or id means.
+    #[must_use]
+    pub fn find_watched(&self, reference: &str) -> Option<(MonitorId, Name)> {
+        let monitor = self.monitor(reference);
+        let monitor = monitor.map(|one| (one.id, one.spec.name.clone()));
+        let heartbeat = || {
+            let one = self.heartbeat(reference)?;
+            Some((one.id, one.spec.name.clone()))
+        };
+        monitor.or_else(heartbeat)
+    }
+
+    /// A status page by id or name.
+    #[must_use]
+    pub fn status_page(&self, reference: &str) -> Option<&Arc<PublicPage>> {
+        let by_id = reference
+            .parse()
+            .ok()
+            .and_then(|id| self.status_pages.pages.get(&id));
+        let named = |one: &&Arc<PublicPage>| one.page.slug.as_str() == reference;
+        by_id.or_else(|| self.status_pages.pages.values().find(named))
+    }
+
+    /// The status page of a host name, in any case and with or without the dot of the root.
+    #[must_use]
+    pub fn status_page_of_host(&self, host: &str) -> Option<&Arc<PublicPage>> {
+        let by_host = &self.status_pages.by_host;
+        if by_host.is_empty() {
+            return None;
+        }
+        let host = host.trim_end_matches('.').to_ascii_lowercase();
+        let id = by_host.get(&host)?;
+        self.status_pages.pages.get(id)
+    }
+
+    /// All status pages.
+    #[must_use]
+    pub const fn status_pages(&self) -> &BTreeMap<StatusPageId, Arc<PublicPage>> {
+        &self.status_pages.pages
+    }
+
+    /// A page was saved; its posts stay.
+    pub(crate) fn put_status_page(&mut self, page: StatusPage) {
+        let former = self.status_pages.pages.get(&page.id);
+        let posts = former.map(|one| one.posts.clone()).unwrap_or_default();
+        self.put_public_page(PublicPage { page, posts });
+    }
+
+    pub(crate) fn put_public_page(&mut self, one: PublicPage) {
+        self.status_pages.put(one);
+    }
+
+    pub(crate) fn remove_status_page(&mut self, id: StatusPageId) {
+        self.status_pages.pages.remove(&id);
+        self.status_pages.by_host.retain(|_, of| *of != id);
+    }
+}

@@ -1,0 +1,66 @@
+//! The system incident of our own downtime: open while heartbeats are listed whose ping may be missing
+//! through it. Who joins is added without a message of its own.
+
+use vigilmon_common::duration;
+use vigilmon_common::fleet::system::{Cause, cause_key};
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::time::Time;
+
+use super::{Failure, Fleet};
+use crate::engine::heartbeats::OwnDowntime;
+
+/// What the incident is about.
+const ABOUT: &str = "coordinator";
+
+impl Fleet {
+    /// What is listed has changed.
+    pub(super) async fn own_downtime(&mut self, known: OwnDowntime) -> Result<(), Failure> {
+        let now = self.context.clock.now();
+        let key = cause_key(ReasonCode::OwnDowntime, ABOUT);
+        let Some(cause) = cause(&known) else {
+            return self.close_system(&key, now).await;
+        };
+        self.keep_system(cause, known.joined, now).await
+    }
+}
+
+fn cause(known: &OwnDowntime) -> Option<Cause> {
+    let downtime = known.downtime?;
+    let (from, to) = (downtime.from, downtime.to);
+    let count = match known.names.len() {
+        1 => "1 heartbeat was".to_owned(),
+        count => format!("{count} heartbeats were"),
+    };
+    let summary = match known.is_full {
+        true => format!(
+            "pings may not get in: the HTTP server has had no connection free since {} UTC; {count} \
+             due since, which is no alarm",
+            moment(from),
+        ),
+        false => format!(
+            "no ping could be heard from {} to {} UTC ({}); {count} due then, which is no alarm",
+            moment(from),
+            moment(to),
+            duration::format(seconds(to).since(seconds(from))),
+        ),
+    };
+    Some(Cause {
+        code: ReasonCode::OwnDowntime,
+        about: ABOUT.to_owned(),
+        summary,
+        affected: known.names.clone(),
+        since: from,
+    })
+}
+
+/// `2026-03-01 10:02:03`.
+fn moment(at: Time) -> String {
+    let text = at.to_rfc3339();
+    text.get(..19)
+        .map_or(text.clone(), |cut| cut.replace('T', " "))
+}
+
+/// People need no more.
+fn seconds(time: Time) -> Time {
+    Time::from_secs(time.as_millis().div_euclid(1000))
+}

@@ -1,0 +1,171 @@
+//! Commands on status pages.
+
+use std::sync::Arc;
+
+use vigilmon_common::id::StatusPageId;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{
+    self, Known, POSTS_MAX, Post, PostStatus, StatusPage, StatusPageDraft, host_taken,
+};
+use vigilmon_runtime::random;
+
+use super::{Failure, Fleet};
+use crate::engine::audit;
+use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::directory::PublicPage;
+use crate::store::Change;
+
+impl Fleet {
+    /// Saves a new page, or over the one with this id.
+    pub(crate) async fn save_status_page(
+        &mut self,
+        by: &Actor,
+        draft: StatusPageDraft,
+        over: Option<(StatusPageId, Option<u64>)>,
+    ) -> Result<StatusPage, Failure> {
+        let now = self.context.clock.now();
+        let (page, action) = {
+            let directory = self.directory.read();
+            let known = Known {
+                watched: &|reference| directory.find_watched(reference),
+                public_url: &self.public_url,
+            };
+            let mut page = draft.check(&known)?;
+            let former = match over {
+                None => None,
+                Some((id, etag)) => {
+                    let found = directory.status_pages().get(&id);
+                    let found =
+                        found.ok_or_else(|| not_found(Object::StatusPage, &id.to_string()))?;
+                    let name = found.page.slug.as_str();
+                    same_version(etag, found.page.version, Object::StatusPage, name)?;
+                    Some(&found.page)
+                }
+            };
+            let (at, random) = random::for_id(now);
+            page.id = former.map_or_else(|| StatusPageId::new(at, random), |f| f.id);
+            page.created_at = former.map_or(now, |f| f.created_at);
+            page.version = former.map_or(1, |f| f.version + 1);
+            page.posted = former.map_or(0, |f| f.posted);
+            let all = || directory.status_pages().values().map(|one| &one.page);
+            if all().any(|one| one.slug == page.slug && one.id != page.id) {
+                return Err(CommandError::Exists {
+                    object: Object::StatusPage,
+                    name: page.slug.to_string(),
+                }
+                .into());
+            }
+            if let Some(taken) = host_taken(&page, all()) {
+                return Err(CommandError::Invalid(taken.into()).into());
+            }
+            let action = match former {
+                Some(_) => "status_page.update",
+                None => "status_page.create",
+            };
+            (page, action)
+        };
+        let changes = vec![
+            Change::PutStatusPage(Box::new(page.clone())),
+            self.noted(by, action, &page),
+        ];
+        self.commit(changes).await?;
+        self.directory.write().put_status_page(page.clone());
+        self.changed();
+        Ok(page)
+    }
+
+    /// Removes a page with its posts.
+    pub(crate) async fn remove_status_page(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        etag: Option<u64>,
+    ) -> Result<(), Failure> {
+        let one = self.find_status_page(reference)?;
+        let page = &one.page;
+        same_version(etag, page.version, Object::StatusPage, reference)?;
+        let posts = one.posts.iter();
+        let mut changes: Vec<Change> = posts
+            .map(|post| Change::RemovePost(page.id, post.number))
+            .collect();
+        changes.push(Change::RemoveStatusPage(page.id));
+        changes.push(self.noted(by, "status_page.remove", page));
+        self.commit(changes).await?;
+        self.directory.write().remove_status_page(page.id);
+        self.changed();
+        Ok(())
+    }
+
+    /// Tells the readers of a page something. The oldest post goes where there are too many.
+    pub(crate) async fn post(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        status: PostStatus,
+        text: &str,
+    ) -> Result<Post, Failure> {
+        let text = status_page::text(text).map_err(|wrong| {
+            let mut problems = Problems::none();
+            problems.add(
+                "text",
+                wrong,
+                "write what readers should know, in at most 4,000 characters",
+            );
+            problems
+        })?;
+        let mut one = PublicPage::clone(&*self.find_status_page(reference)?);
+        one.page.posted += 1;
+        let post = Post {
+            number: one.page.posted,
+            at: self.context.clock.now(),
+            status,
+            text,
+        };
+        one.posts.push(post.clone());
+        let id = one.page.id;
+        let old = one.posts.len().saturating_sub(POSTS_MAX);
+        let old = one.posts.drain(..old);
+        let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old.number)).collect();
+        changes.push(Change::PutPost(id, Box::new(post.clone())));
+        changes.push(Change::PutStatusPage(Box::new(one.page.clone())));
+        changes.push(self.noted(by, "status_page.post", &one.page));
+        self.commit(changes).await?;
+        self.directory.write().put_public_page(one);
+        self.changed();
+        Ok(post)
+    }
+
+    /// Takes back a post.
+    pub(crate) async fn remove_post(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        number: u64,
+    ) -> Result<(), Failure> {
+        let mut one = PublicPage::clone(&*self.find_status_page(reference)?);
+        let before = one.posts.len();
+        one.posts.retain(|post| post.number != number);
+        if one.posts.len() == before {
+            return Err(not_found(Object::Post, &number.to_string()).into());
+        }
+        let changes = vec![
+            Change::RemovePost(one.page.id, number),
+            self.noted(by, "status_page.remove_post", &one.page),
+        ];
+        self.commit(changes).await?;
+        self.directory.write().put_public_page(one);
+        self.changed();
+        Ok(())
+    }
+
+    fn noted(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {
+        let object = format!("status_page {}", page.id);
+        let now = self.context.clock.now();
+        audit::entry(by, action, &object, page.slug.as_str(), "", now)
+    }
+
+    fn find_status_page(&self, reference: &str) -> Result<Arc<PublicPage>, CommandError> {
+        let found = self.directory.read().status_page(reference).cloned();
+        found.ok_or_else(|| not_found(Object::StatusPage, reference))
+    }
+}

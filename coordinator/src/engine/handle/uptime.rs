@@ -1,0 +1,123 @@
+//! How much of the time monitors and heartbeats were up.
+
+use std::collections::HashMap;
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::name::Name;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Span, Uptime, UptimeLog};
+
+use super::Handle;
+use crate::engine::command::CommandError;
+use crate::engine::uptime::{of_heartbeat, of_monitor};
+
+/// The uptime of each span of [`LATELY`].
+pub type UptimeLately = [Uptime; LATELY.len()];
+
+/// A monitor or a heartbeat, as reports name it.
+#[derive(Clone, Debug)]
+pub struct Watched {
+    /// Its id.
+    pub id: MonitorId,
+    /// Its name.
+    pub name: Name,
+    /// When it was first saved.
+    pub created_at: Time,
+}
+
+impl Handle {
+    /// The monitor or heartbeat of this id or name.
+    #[must_use]
+    pub fn watched(&self, reference: &str) -> Option<Watched> {
+        let directory = self.directory.read();
+        let monitor = directory.monitor(reference);
+        let monitor = monitor.map(|one| (one.id, &one.spec.name, one.created_at));
+        let heartbeat = || {
+            let one = directory.heartbeat(reference)?;
+            Some((one.id, &one.spec.name, one.created_at))
+        };
+        monitor.or_else(heartbeat).map(Watched::of)
+    }
+
+    /// All monitors and heartbeats.
+    #[must_use]
+    pub fn all_watched(&self) -> Vec<Watched> {
+        let directory = self.directory.read();
+        let monitors = directory.monitors();
+        let monitors = monitors.map(|one| (one.id, &one.spec.name, one.created_at));
+        let heartbeats = directory.heartbeats();
+        let heartbeats = heartbeats.map(|one| (one.id, &one.spec.name, one.created_at));
+        monitors.chain(heartbeats).map(Watched::of).collect()
+    }
+
+    /// The uptime of some monitors and heartbeats of late. It is read from memory, so that a list
+    /// may show it in each row.
+    #[must_use]
+    pub fn uptime_lately(&self, of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately> {
+        let created: Vec<(MonitorId, Time)> = {
+            let directory = self.directory.read();
+            let created = |id: &MonitorId| Some((*id, directory.watched_since(*id)?));
+            of.iter().filter_map(created).collect()
+        };
+        let now = self.context.clock.now();
+        let spans = LATELY.map(|(_, back)| Span {
+            from: now - back,
+            to: now,
+        });
+        let judged: Vec<Judged> = created.iter().map(|(id, _)| self.judged(*id)).collect();
+        let log = self.context.uptime.read();
+        let log = log.at(now);
+        let figures = created.into_iter().zip(judged);
+        figures
+            .map(|((id, created), judged)| (id, log.of(id, created, judged, spans)))
+            .collect()
+    }
+
+    /// The uptime of monitors and heartbeats in a span, in their order. Beyond what is in memory it is
+    /// read from the history, once for all of them.
+    ///
+    /// # Errors
+    /// The history fails.
+    pub async fn uptime(&self, of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError> {
+        let now = self.context.clock.now();
+        let mut older = Vec::new();
+        if span.from < now - IN_MEMORY {
+            let marks = self.stores().history.marks(span.from).await;
+            older = marks.map_err(|error| CommandError::Unavailable(error.to_string()))?;
+            // What lasts is in memory, as it stands now.
+            older.retain(|mark| mark.to.is_some());
+        }
+        let judged: Vec<Judged> = of.iter().map(|one| self.judged(one.id)).collect();
+        let log = self.context.uptime.read();
+        let whole: UptimeLog;
+        let log = if older.is_empty() {
+            &*log
+        } else {
+            whole = log.with(&older);
+            &whole
+        };
+        let log = log.at(now);
+        let figures = of.iter().zip(judged);
+        let figures = figures.map(|(one, judged)| {
+            let [uptime] = log.of(one.id, one.created_at, judged, [span]);
+            uptime
+        });
+        Ok(figures.collect())
+    }
+
+    pub(super) fn judged(&self, id: MonitorId) -> Judged {
+        let monitor = self.context.statuses.read().get(&id).map(of_monitor);
+        let heartbeat = || self.heartbeats.statuses.read().get(&id).map(of_heartbeat);
+        monitor.or_else(heartbeat).unwrap_or(Judged::Yes)
+    }
+}
+
+impl Watched {
+    fn of((id, name, created_at): (MonitorId, &Name, Time)) -> Self {
+        Self {
+            id,
+            name: name.clone(),
+            created_at,
+        }
+    }
+}

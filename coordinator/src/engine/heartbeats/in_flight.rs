@@ -1,0 +1,113 @@
+//! In-flight pings: a deadline waits for those that were read in time.
+//!
+//! A ping's time is taken inside the lock. Whoever looks later than a time therefore finds every
+//! ping of before that time that has not been applied: a deadline cannot overtake a ping that came
+//! in time, however slowly its body comes.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::SharedClock;
+
+/// See the module.
+#[derive(Clone, Default)]
+pub(crate) struct InFlightPings(Arc<Mutex<HashMap<MonitorId, Vec<Time>>>>);
+
+impl InFlightPings {
+    /// The head of a ping's request was just read.
+    pub(crate) fn begin(&self, heartbeat: MonitorId, clock: &SharedClock) -> InFlightPing {
+        let mut all = self.lock();
+        let at = clock.now();
+        all.entry(heartbeat).or_default().push(at);
+        drop(all);
+        InFlightPing {
+            all: self.clone(),
+            heartbeat,
+            at,
+        }
+    }
+
+    /// Whether a ping of a heartbeat that was read up to `time` has not been applied yet. To be
+    /// asked once the clock has shown that time.
+    pub(crate) fn any_read_by(&self, heartbeat: MonitorId, time: Time) -> bool {
+        let all = self.lock();
+        let times = all.get(&heartbeat);
+        times.is_some_and(|times| times.iter().any(|at| *at <= time))
+    }
+
+    /// When the oldest ping was read that has not been applied yet.
+    pub(crate) fn oldest(&self) -> Option<Time> {
+        self.lock().values().flatten().min().copied()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<MonitorId, Vec<Time>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A ping whose request is being read or stored; dropped once it is applied, or given up.
+pub struct InFlightPing {
+    all: InFlightPings,
+    heartbeat: MonitorId,
+    at: Time,
+}
+
+impl InFlightPing {
+    /// Of which heartbeat.
+    #[must_use]
+    pub const fn heartbeat(&self) -> MonitorId {
+        self.heartbeat
+    }
+
+    /// When its request was read: the ping's time.
+    #[must_use]
+    pub const fn at(&self) -> Time {
+        self.at
+    }
+}
+
+impl Drop for InFlightPing {
+    fn drop(&mut self) {
+        let mut all = self.all.lock();
+        let Some(times) = all.get_mut(&self.heartbeat) else {
+            return;
+        };
+        if let Some(place) = times.iter().position(|at| *at == self.at) {
+            times.swap_remove(place);
+        }
+        if times.is_empty() {
+            all.remove(&self.heartbeat);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_runtime::clock::SystemClock;
+
+    use super::*;
+
+    #[test]
+    fn a_ping_holds_its_deadline_until_it_is_applied() {
+        let clock = SystemClock::shared();
+        let pings = InFlightPings::default();
+        let (one, other) = (
+            MonitorId::from_bytes([1; 16]),
+            MonitorId::from_bytes([2; 16]),
+        );
+        let first = pings.begin(one, &clock);
+        let second = pings.begin(one, &clock);
+        let at = second.at();
+        assert!(pings.any_read_by(one, at));
+        assert!(!pings.any_read_by(one, first.at() - std::time::Duration::from_millis(1)));
+        assert!(!pings.any_read_by(other, at));
+        drop(first);
+        assert!(pings.any_read_by(one, at));
+        assert_eq!(pings.oldest(), Some(at));
+        drop(second);
+        assert!(!pings.any_read_by(one, at));
+        assert!(pings.lock().is_empty());
+    }
+}

@@ -1,0 +1,139 @@
+//! Uptime on the whole engine: what incidents say, less what nobody observed.
+
+use vigilmon_common::status_page::PublicStatus;
+use vigilmon_common::uptime::{Span, Uptime};
+
+use super::*;
+use crate::engine::uptime::mark;
+
+const STEP: Duration = secs(30);
+
+impl World {
+    /// Every 30 s the agents see this, and then it is marked.
+    async fn observe(&self, span: Duration, sees: &[Outcome]) {
+        let until = self.scene.now() + span;
+        while self.scene.now() < until {
+            for (agent, outcome) in sees.iter().enumerate() {
+                self.hear(agent, outcome).await;
+            }
+            self.mark().await;
+            self.scene.clock.advance(STEP);
+        }
+    }
+
+    async fn mark(&self) {
+        let engine = &self.scene.engine;
+        let statuses = &engine.heartbeats.statuses;
+        mark(&engine.context, statuses).await.unwrap();
+    }
+
+    /// Since it was made.
+    async fn uptime(&self) -> Uptime {
+        let span = Span {
+            from: Time::EPOCH,
+            to: self.scene.now(),
+        };
+        let watched = self.scene.engine.watched("api").unwrap();
+        let uptimes = self.scene.engine.uptime(&[watched], span).await;
+        uptimes.unwrap()[0]
+    }
+
+    /// The coordinator is away for so long.
+    async fn away(self, span: Duration) -> Self {
+        let scene = self.scene.again(span).await;
+        let mut agents = Vec::new();
+        for region in REGIONS {
+            agents.push(connect(&scene, region, 1).await);
+        }
+        Self {
+            scene,
+            agents,
+            ..self
+        }
+    }
+}
+
+fn minute(time: Time) -> Time {
+    Time::from_millis(time.as_millis() - time.as_millis() % 60_000)
+}
+
+#[tokio::test]
+async fn down_is_what_the_incident_lasted_and_a_restart_leaves_a_gap() {
+    let world = World::start(MonitorDraft::default()).await;
+    let made = world.scene.now();
+    world.observe(secs(600), &[UP, UP, UP]).await;
+    world.observe(secs(300), &[down(), down(), down()]).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let lasted = world.scene.only_incident().duration().unwrap();
+    let uptime = world.uptime().await;
+    assert_eq!(uptime.span.from, made);
+    assert_eq!((uptime.observed, uptime.down), (secs(960), lasted));
+    assert_eq!(uptime.coverage().unwrap().to_string(), "100 %");
+
+    world.observe(secs(60), &[down(), down(), down()]).await;
+    let last_mark = world.scene.now() - STEP;
+    let world = world.away(secs(3600)).await;
+    let gap = minute(world.scene.now()).since(minute(last_mark) + secs(60));
+    world.observe(secs(60), &[down(), down(), down()]).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let second = world.scene.engine.incidents(false)[0].duration().unwrap();
+    assert!(second > secs(3600), "it never saw the site up meanwhile");
+    let uptime = world.uptime().await;
+    assert_eq!(uptime.span.length() - uptime.observed, gap);
+    assert_eq!(uptime.down, lasted + second - gap);
+    assert_eq!(uptime.outages, 2);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn what_is_paused_is_not_observed() {
+    let world = World::start(MonitorDraft::default()).await;
+    world.observe(secs(300), &[UP, UP, UP]).await;
+    let pause = async |paused| {
+        let paused = world.scene.engine.pause_monitor(by(), "api", paused);
+        paused.await.unwrap();
+        // The owner has told how it stands.
+        world.status().await
+    };
+    pause(true).await;
+    world.observe(secs(600), &[]).await;
+    assert_eq!(world.uptime().await.observed, secs(300));
+    pause(false).await;
+    assert_eq!(world.uptime().await.observed, secs(300), "nobody has voted");
+    world.observe(secs(300), &[UP, UP, UP]).await;
+    let uptime = world.uptime().await;
+    assert_eq!(uptime.observed, secs(600) + STEP, "from the last mark on");
+    assert_eq!(uptime.uptime().unwrap().to_string(), "100 %");
+    let lately = world.scene.engine.uptime_lately(&[world.monitor]);
+    assert_eq!(lately[&world.monitor], [uptime; 4]);
+    world.scene.stop().await;
+}
+
+/// Who looks in between, as a status page does, would keep the one without the other.
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
+    let world = World::start(MonitorDraft::default()).await;
+    world.pass_seeing(secs(60), &[UP, UP, UP]).await;
+    let (engine, monitor) = (world.scene.engine.clone(), world.monitor);
+    let is_down = move || {
+        let standing = engine.standing(&[monitor])[0];
+        standing.is_some_and(|one| one.status == PublicStatus::Down)
+    };
+    let (engine, is_shown) = (world.scene.engine.clone(), is_down.clone());
+    let (held, is_held) = std::sync::mpsc::channel();
+    let reader = std::thread::spawn(move || {
+        let _no_outage_can_be_entered = engine.context.uptime.read();
+        held.send(()).unwrap();
+        (0..100).any(|_| {
+            std::thread::sleep(Duration::from_millis(3));
+            is_shown()
+        })
+    });
+    is_held.recv().unwrap();
+    world
+        .pass_seeing(secs(120), &[down(), down(), down()])
+        .await;
+    assert!(!reader.join().unwrap());
+    assert!(is_down());
+    world.scene.stop().await;
+}

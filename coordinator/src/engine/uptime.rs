@@ -1,0 +1,140 @@
+//! Marks for uptime: once a minute that the engine runs, and which monitors and heartbeats it cannot
+//! judge.
+//!
+//! The timer is its own, since the janitor's waits while results are sealed. After a start the first
+//! mark comes when the agents are back: until then nobody can say how anything stands.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::decide::{self, Status};
+use vigilmon_common::fleet::presence::WARM_UP;
+use vigilmon_common::heartbeat::{self, HeartbeatStatus};
+use vigilmon_common::id::{AgentId, MonitorId};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{IN_MEMORY, Judged, UptimeLog, next_mark, outages};
+
+use super::context::EngineContext;
+use super::statuses::HeartbeatStatuses;
+use crate::store::{State, StoreError, Stores};
+
+/// How often it is looked whether the agents are back.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// What is known of the last 90 days. Owners enter incidents, [`mark`] the rest; pages and the API read it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SharedUptime(Arc<RwLock<UptimeLog>>);
+
+impl SharedUptime {
+    /// What the stores hold, by one scan.
+    pub(crate) async fn load(
+        stores: &Stores,
+        state: &State,
+        now: Time,
+    ) -> Result<Self, StoreError> {
+        // An incident that left the state a moment ago may still be on its way to the history.
+        stores.settle().await?;
+        let mut log = UptimeLog::default();
+        for mark in stores.history.marks(now - IN_MEMORY).await? {
+            log.take(&mark);
+        }
+        let outages = state.incidents.values().flat_map(outages);
+        outages.for_each(|outage| log.take(&outage));
+        Ok(Self(Arc::new(RwLock::new(log))))
+    }
+
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, UptimeLog> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// An incident was committed so.
+    pub(crate) fn incident(&self, incident: &Incident) {
+        self.write().incident(incident);
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, UptimeLog> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Runs until `stop`. A storage error ends the process.
+pub(crate) async fn run(
+    context: EngineContext,
+    heartbeats: HeartbeatStatuses,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    let marking = async {
+        agents_are_back(&context).await;
+        loop {
+            mark(&context, &heartbeats).await?;
+            let now = context.clock.now();
+            tokio::time::sleep(next_mark(now).since(now)).await;
+        }
+    };
+    tokio::select! {
+        ended = marking => ended,
+        () = stop.cancelled() => Ok(()),
+    }
+}
+
+/// Waits for the agents that had a session when the coordinator ended, but not for long.
+async fn agents_are_back(context: &EngineContext) {
+    let began = context.clock.monotonic();
+    let awaited: HashSet<AgentId> = {
+        let directory = context.directory.read();
+        let agents = directory.agents().values().map(|agent| &agent.record);
+        let had_session = agents.filter(|one| one.lost_at.is_none() && one.revoked_at.is_none());
+        had_session.map(|one| one.id).collect()
+    };
+    let is_back = || {
+        let directory = context.directory.read();
+        let agents = directory.agents();
+        let mut awaited = awaited.iter().filter_map(|id| agents.get(id));
+        awaited.all(|agent| agent.session.is_some() || agent.record.revoked_at.is_some())
+    };
+    while !is_back() && context.clock.monotonic().saturating_sub(began) < WARM_UP {
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Marks the present minute; first on the disk, then in memory.
+pub(crate) async fn mark(
+    context: &EngineContext,
+    heartbeats: &HeartbeatStatuses,
+) -> Result<(), StoreError> {
+    let now = context.clock.now();
+    let all = judged(context, heartbeats);
+    let marks = context.uptime.read().marks(&all, now);
+    context.stores.history.mark(&marks).await?;
+    context.uptime.write().marked(&marks, &all, now);
+    Ok(())
+}
+
+/// How all that exists stands.
+fn judged(context: &EngineContext, heartbeats: &HeartbeatStatuses) -> HashMap<MonitorId, Judged> {
+    let monitors = context.statuses.read();
+    let monitors = monitors.iter().map(|(id, one)| (*id, of_monitor(one)));
+    let mut all: HashMap<_, _> = monitors.collect();
+    let heartbeats = heartbeats.read();
+    all.extend(heartbeats.iter().map(|(id, one)| (*id, of_heartbeat(one))));
+    all
+}
+
+/// Whether a monitor can be judged as it stands.
+pub(crate) const fn of_monitor(summary: &decide::StatusSummary) -> Judged {
+    match summary.status {
+        Status::Up | Status::Degraded | Status::Down => Judged::Yes,
+        Status::Unknown | Status::Paused => Judged::NotSince(summary.since),
+    }
+}
+
+/// Whether a heartbeat can be judged as it stands.
+pub(crate) const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Judged {
+    match summary.status {
+        HeartbeatStatus::Up | HeartbeatStatus::Late | HeartbeatStatus::Down => Judged::Yes,
+        HeartbeatStatus::New | HeartbeatStatus::Paused => Judged::NotSince(summary.since),
+    }
+}

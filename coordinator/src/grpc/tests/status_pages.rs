@@ -1,0 +1,332 @@
+//! Status pages: what they show, who may change them, and their posts.
+
+use tonic::{Code, Status};
+use tonic_types::StatusExt;
+use vigilmon_proto::v1;
+use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
+use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
+use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
+
+use super::scene::Scene;
+use super::{api, create};
+use crate::engine::{Actor, NewApiToken};
+use crate::store::Role;
+
+/// A page that shows these.
+fn page(name: &str, monitors: &[&str]) -> v1::StatusPage {
+    v1::StatusPage {
+        name: name.to_owned(),
+        title: "Acme".to_owned(),
+        monitors: monitors.iter().map(ToString::to_string).collect(),
+        ..Default::default()
+    }
+}
+
+fn creation(page: v1::StatusPage) -> v1::CreateStatusPageRequest {
+    v1::CreateStatusPageRequest {
+        status_page: Some(page),
+        ..Default::default()
+    }
+}
+
+/// A change of the page `acme`.
+fn change(page: v1::StatusPage, paths: &[&str]) -> v1::UpdateStatusPageRequest {
+    v1::UpdateStatusPageRequest {
+        r#ref: "acme".to_owned(),
+        status_page: Some(page),
+        update_mask: Some(prost_types::FieldMask {
+            paths: paths.iter().map(ToString::to_string).collect(),
+        }),
+        ..Default::default()
+    }
+}
+
+fn wanted(name: &str) -> v1::GetStatusPageRequest {
+    v1::GetStatusPageRequest {
+        r#ref: name.to_owned(),
+        ..Default::default()
+    }
+}
+
+fn post(status: v1::PostStatus, text: &str) -> v1::CreatePostRequest {
+    v1::CreatePostRequest {
+        r#ref: "acme".to_owned(),
+        post: Some(v1::StatusPagePost {
+            status: status.into(),
+            text: text.to_owned(),
+            ..Default::default()
+        }),
+        ..Default::default()
+    }
+}
+
+/// The fields that a refusal names.
+fn fields(refused: &Status) -> Vec<String> {
+    let details = refused.get_details_bad_request().expect("it names fields");
+    let fields = details.field_violations.into_iter();
+    fields.map(|one| one.field).collect()
+}
+
+/// Two monitors, `api` and `shop`, and a heartbeat, `nightly`.
+async fn watch(scene: &Scene) {
+    let _agent = scene.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    for name in ["api", "shop"] {
+        let made = monitors.create_monitor(create(name, api("https://example.com")));
+        made.await.unwrap();
+    }
+    let every = prost_types::Duration {
+        seconds: 3600,
+        nanos: 0,
+    };
+    let spec = v1::HeartbeatSpec {
+        schedule: Some(v1::heartbeat_spec::Schedule::Every(every)),
+        ..Default::default()
+    };
+    let nightly = v1::CreateHeartbeatRequest {
+        heartbeat: Some(v1::Heartbeat {
+            name: "nightly".to_owned(),
+            spec: Some(spec),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    heartbeats.create_heartbeat(nightly).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_page_follows_what_it_shows_and_keeps_the_names_that_the_public_knows() {
+    let scene = Scene::start().await;
+    watch(&scene).await;
+    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let typed = ["Core/api=Public\u{a0}API", " shop", "nightly"];
+    let shown = ["Core/api=Public API", "shop", "nightly"];
+    let made = pages.create_status_page(creation(page("acme", &typed)));
+    let made = made.await.unwrap().into_inner();
+    assert_eq!(made.url, "http://127.0.0.1:8440/status/acme");
+    assert_eq!(made.monitors, shown);
+
+    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let rename = v1::UpdateMonitorRequest {
+        r#ref: "shop".to_owned(),
+        monitor: Some(v1::Monitor {
+            name: "shop-2".to_owned(),
+            ..Default::default()
+        }),
+        update_mask: Some(prost_types::FieldMask {
+            paths: vec!["name".to_owned()],
+        }),
+        ..Default::default()
+    };
+    monitors.update_monitor(rename).await.unwrap();
+    let remove = v1::DeleteMonitorRequest {
+        r#ref: "api".to_owned(),
+        ..Default::default()
+    };
+    monitors.delete_monitor(remove).await.unwrap();
+    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let remove = v1::DeleteHeartbeatRequest {
+        r#ref: "nightly".to_owned(),
+        ..Default::default()
+    };
+    heartbeats.delete_heartbeat(remove).await.unwrap();
+    let now = pages.get_status_page(wanted("acme")).await.unwrap();
+    assert_eq!(now.into_inner().monitors, ["shop-2=shop"]);
+    // What is left can be saved as it was answered.
+    let saved = pages.update_status_page(change(page("", &["shop-2=shop"]), &["monitors"]));
+    assert_eq!(saved.await.unwrap().into_inner().monitors, ["shop-2=shop"]);
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_mask_names_what_changes_and_an_etag_what_it_was_made_on() {
+    let scene = Scene::start().await;
+    watch(&scene).await;
+    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let first = v1::StatusPage {
+        accent: "#1F5F8B".to_owned(),
+        host: "Status.Example.com".to_owned(),
+        language: v1::Language::De.into(),
+        ..page("acme", &["api"])
+    };
+    let made = pages.create_status_page(creation(first)).await.unwrap();
+    let made = made.into_inner();
+    assert_eq!(made.accent, "#1f5f8b");
+    assert_eq!(made.url, "http://status.example.com:8440/");
+
+    let titled = v1::StatusPage {
+        title: "Acme Inc.".to_owned(),
+        etag: made.etag.clone(),
+        ..Default::default()
+    };
+    let saved = pages.update_status_page(change(titled.clone(), &["title"]));
+    let saved = saved.await.unwrap().into_inner();
+    let expected = v1::StatusPage {
+        title: "Acme Inc.".to_owned(),
+        etag: saved.etag.clone(),
+        ..made.clone()
+    };
+    assert_eq!(saved, expected);
+    assert_ne!(saved.etag, made.etag);
+    let stale = pages.update_status_page(change(titled, &["title"])).await;
+    assert_eq!(stale.unwrap_err().code(), Code::Aborted);
+    let stale = v1::DeleteStatusPageRequest {
+        r#ref: "acme".to_owned(),
+        etag: made.etag,
+        ..Default::default()
+    };
+    let stale = pages.delete_status_page(stale).await;
+    assert_eq!(stale.unwrap_err().code(), Code::Aborted);
+    let unknown = pages.update_status_page(change(page("", &[]), &["colour"]));
+    assert_eq!(fields(&unknown.await.unwrap_err()), ["update_mask"]);
+
+    // Without a mask all is as given, but for a name that is not.
+    let whole = pages.update_status_page(change(page("", &["shop"]), &[]));
+    let whole = whole.await.unwrap().into_inner();
+    assert_eq!((whole.name.as_str(), whole.accent.as_str()), ("acme", ""));
+    assert_eq!(whole.url, "http://127.0.0.1:8440/status/acme");
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn everything_wrong_with_a_page_is_said_at_once() {
+    let scene = Scene::start().await;
+    watch(&scene).await;
+    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let wrong = v1::StatusPage {
+        title: String::new(),
+        logo: "https://example.com/logo.png".to_owned(),
+        accent: "#ffd400".to_owned(),
+        host: "127.0.0.1".to_owned(),
+        ..page("Acme Inc.", &["api", "ghost", "shop=api"])
+    };
+    let refused = pages.create_status_page(creation(wrong)).await.unwrap_err();
+    assert_eq!(refused.code(), Code::InvalidArgument);
+    let named = [
+        "name", "title", "monitors", "monitors", "logo", "accent", "host",
+    ];
+    assert_eq!(fields(&refused), named, "{refused}");
+    let ghost = pages.create_status_page(creation(page("acme", &["api", "ghost"])));
+    let ghost = ghost.await.unwrap_err();
+    assert_eq!(ghost.code(), Code::FailedPrecondition);
+    assert!(ghost.message().contains("`ghost`"), "{ghost}");
+
+    let with_host = |name: &str| v1::StatusPage {
+        host: "status.example.com".to_owned(),
+        ..page(name, &["api"])
+    };
+    let made = pages.create_status_page(creation(with_host("acme"))).await;
+    made.unwrap();
+    let taken = pages.create_status_page(creation(with_host("acme"))).await;
+    assert_eq!(taken.unwrap_err().code(), Code::AlreadyExists);
+    let taken = pages.create_status_page(creation(with_host("other"))).await;
+    assert_eq!(fields(&taken.unwrap_err()), ["host"]);
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn posts_are_numbered_and_a_mistaken_one_is_taken_back() {
+    let scene = Scene::start().await;
+    watch(&scene).await;
+    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let none = pages.create_post(post(v1::PostStatus::Resolved, "x")).await;
+    assert_eq!(none.unwrap_err().code(), Code::NotFound);
+    let made = pages.create_status_page(creation(page("acme", &["api"])));
+    let etag = made.await.unwrap().into_inner().etag;
+    for (status, text, field) in [
+        (v1::PostStatus::Unspecified, "x", "status"),
+        (v1::PostStatus::Resolved, " \n", "text"),
+    ] {
+        let refused = pages.create_post(post(status, text)).await.unwrap_err();
+        assert_eq!(fields(&refused), [field]);
+    }
+    for (status, text) in [
+        (v1::PostStatus::Investigating, "We look into it.\r\n"),
+        (v1::PostStatus::Identified, "Wrong."),
+        (v1::PostStatus::Resolved, "<b>Done</b>"),
+    ] {
+        pages.create_post(post(status, text)).await.unwrap();
+    }
+    let mistaken = v1::DeletePostRequest {
+        r#ref: "acme".to_owned(),
+        number: 2,
+        ..Default::default()
+    };
+    pages.delete_post(mistaken.clone()).await.unwrap();
+    let again = pages.delete_post(mistaken).await.unwrap_err();
+    assert_eq!(again.code(), Code::NotFound);
+    let now = pages.get_status_page(wanted("acme")).await.unwrap();
+    let now = now.into_inner();
+    let posts: Vec<_> = now
+        .posts
+        .iter()
+        .map(|one| (one.number, one.text.as_str()))
+        .collect();
+    assert_eq!(posts, [(3, "<b>Done</b>"), (1, "We look into it.")]);
+    assert_eq!(now.etag, etag, "a post is no change of the page");
+
+    let remove = v1::DeleteStatusPageRequest {
+        r#ref: "acme".to_owned(),
+        etag,
+        ..Default::default()
+    };
+    pages.delete_status_page(remove).await.unwrap();
+    let anew = pages.create_status_page(creation(page("acme", &["api"])));
+    anew.await.unwrap();
+    let anew = pages.get_status_page(wanted("acme")).await.unwrap();
+    assert_eq!(anew.into_inner().posts, [], "they went with the page");
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn viewers_read_pages_and_editors_change_them() {
+    let scene = Scene::start().await;
+    watch(&scene).await;
+    let mut tokens = Vec::new();
+    for role in [Role::Viewer, Role::Editor] {
+        let token = NewApiToken {
+            role,
+            ..NewApiToken::admin(role.as_str())
+        };
+        let made = scene.engine.create_api_token(Actor::coordinator(), token);
+        tokens.push(made.await.unwrap().1);
+    }
+    let mut viewer = StatusPageServiceClient::new(scene.with_token(&tokens[0]));
+    let mut editor = StatusPageServiceClient::new(scene.with_token(&tokens[1]));
+    let made = editor.create_status_page(creation(page("acme", &["api"])));
+    made.await.unwrap();
+    let list = viewer.list_status_pages(v1::ListStatusPagesRequest::default());
+    assert_eq!(list.await.unwrap().into_inner().status_pages.len(), 1);
+    viewer.get_status_page(wanted("acme")).await.unwrap();
+
+    let remove = v1::DeleteStatusPageRequest {
+        r#ref: "acme".to_owned(),
+        ..Default::default()
+    };
+    let first = v1::DeletePostRequest {
+        r#ref: "acme".to_owned(),
+        number: 1,
+        ..Default::default()
+    };
+    let said = post(v1::PostStatus::Resolved, "x");
+    let refused = [
+        viewer
+            .create_status_page(creation(page("b", &["api"])))
+            .await
+            .err(),
+        viewer
+            .update_status_page(change(page("b", &["api"]), &[]))
+            .await
+            .err(),
+        viewer.delete_status_page(remove.clone()).await.err(),
+        viewer.create_post(said.clone()).await.err(),
+        viewer.delete_post(first.clone()).await.err(),
+    ];
+    let codes = refused.map(|refused| refused.map(|status| status.code()));
+    assert_eq!(codes, [Some(Code::PermissionDenied); 5]);
+    editor.create_post(said).await.unwrap();
+    editor.delete_post(first).await.unwrap();
+    editor.delete_status_page(remove).await.unwrap();
+    scene.stop().await;
+}

@@ -1,0 +1,128 @@
+//! Reports of uptime: who is in them, and which spans are refused.
+
+use std::time::Duration;
+
+use tonic::{Code, Status};
+use tonic_types::StatusExt;
+use vigilmon_proto::convert::timestamp;
+use vigilmon_proto::v1;
+use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
+use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
+use vigilmon_proto::v1::result_service_client::ResultServiceClient;
+
+use super::scene::Scene;
+use super::{api, create, get};
+
+/// A span, as days before now.
+async fn ask(
+    scene: &Scene,
+    refs: &[&str],
+    (since, until): (Option<i64>, Option<i64>),
+) -> Result<Vec<v1::Uptime>, Status> {
+    let now = scene.engine.clock().now();
+    let at = |days: i64| timestamp(now.moved(-days * 86_400_000));
+    let mut results = ResultServiceClient::new(scene.authorized());
+    let mut found = Vec::new();
+    let mut page_token = String::new();
+    loop {
+        let request = v1::GetUptimeRequest {
+            refs: refs.iter().map(ToString::to_string).collect(),
+            since: since.map(at),
+            until: until.map(at),
+            page_size: 1,
+            page_token,
+            ..Default::default()
+        };
+        let page = results.get_uptime(request).await?.into_inner();
+        found.extend(page.uptimes);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            return Ok(found);
+        }
+    }
+}
+
+async fn scene() -> Scene {
+    let scene = Scene::start().await;
+    let _agent = scene.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let made = monitors.create_monitor(create("shop", api("https://example.com")));
+    made.await.unwrap();
+    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let every = prost_types::Duration {
+        seconds: 3600,
+        nanos: 0,
+    };
+    let heartbeat = v1::Heartbeat {
+        name: "backup".to_owned(),
+        spec: Some(v1::HeartbeatSpec {
+            schedule: Some(v1::heartbeat_spec::Schedule::Every(every)),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let request = v1::CreateHeartbeatRequest {
+        heartbeat: Some(heartbeat),
+        ..Default::default()
+    };
+    heartbeats.create_heartbeat(request).await.unwrap();
+    scene
+}
+
+#[tokio::test]
+async fn a_report_has_those_that_are_named_or_all_by_name() {
+    let scene = scene().await;
+    let names = async |refs: &[&str]| -> Vec<String> {
+        let found = ask(&scene, refs, (None, None)).await.unwrap();
+        found.into_iter().map(|one| one.name).collect()
+    };
+    assert_eq!(names(&[]).await, ["backup", "shop"]);
+    assert_eq!(names(&["shop"]).await, ["shop"]);
+    let id = scene.engine.monitor("shop").unwrap().id.to_string();
+    assert_eq!(names(&["shop", "backup", &id]).await, ["backup", "shop"]);
+
+    let refused = ask(&scene, &["shp", "shop", "bckup"], (None, None)).await;
+    let refused = refused.unwrap_err();
+    assert_eq!(refused.code(), Code::NotFound);
+    let said = "no monitor or heartbeat is called `shp` or `bckup`";
+    assert_eq!(refused.message(), said);
+
+    // The job has never pinged: there is nothing to say of it.
+    let backup = ask(&scene, &["backup"], (None, None)).await.unwrap();
+    assert_eq!((backup[0].uptime_percent, backup[0].outages), (None, 0));
+    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let shop = monitors.get_monitor(get("shop")).await.unwrap();
+    let spans = shop.into_inner().uptime.into_iter().map(|one| one.span);
+    assert_eq!(spans.collect::<Vec<_>>(), ["24h", "7d", "30d", "90d"]);
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_span_that_cannot_be_is_refused_with_the_remedy() {
+    let scene = scene().await;
+    let refused = async |since, until| {
+        let refused = ask(&scene, &[], (since, until)).await.unwrap_err();
+        assert_eq!(refused.code(), Code::InvalidArgument);
+        let details = refused.get_error_details();
+        let field = details.bad_request().unwrap().field_violations[0].clone();
+        assert_eq!(field.field, "since");
+        field.description
+    };
+    let future = refused(Some(-1), None).await;
+    assert!(future.contains("is in the future; give a time"), "{future}");
+    let future = refused(Some(-1), Some(-2)).await;
+    assert!(future.contains("is in the future"), "{future}");
+    let turned = refused(Some(5), Some(9)).await;
+    assert!(turned.contains("is not before the end"), "{turned}");
+    assert!(turned.contains("give an earlier begin"), "{turned}");
+
+    // The end of the year may lie ahead, and an end alone has a month before it.
+    let year = ask(&scene, &["shop"], (Some(300), Some(-60)))
+        .await
+        .unwrap();
+    let now = scene.engine.clock().now();
+    let until = vigilmon_proto::convert::time(&year[0].until.unwrap());
+    assert!(until <= now && now.since(until) < Duration::from_mins(1));
+    ask(&scene, &["shop"], (None, Some(100))).await.unwrap();
+    scene.stop().await;
+}

@@ -1,0 +1,69 @@
+//! Channels: where messages go.
+
+use askama::Template;
+use axum::extract::State;
+use axum::response::Response;
+use vigilmon_common::notify::channel::Channel;
+
+use super::{Frame, Pages, Wanted};
+use crate::engine::Directory;
+use crate::web_sessions::SignedIn;
+
+pub(super) mod form;
+pub(super) mod one;
+
+/// Where they are listed.
+const LIST: &str = "/alerts/channels";
+
+/// A channel in a list, and on its own page.
+struct Row {
+    path: String,
+    name: String,
+    kind: &'static str,
+    target: String,
+    fallback: Option<String>,
+    /// Why it is switched off.
+    disabled: Option<String>,
+}
+
+impl Row {
+    fn of(channel: &Channel, directory: &Directory) -> Self {
+        let fallback = channel
+            .fallback
+            .and_then(|id| directory.channels().get(&id));
+        Self {
+            path: path(channel),
+            name: channel.name.to_string(),
+            kind: channel.kind.as_str(),
+            target: channel.kind.target(),
+            fallback: fallback.map(|fallback| fallback.name.to_string()),
+            disabled: channel.disabled.clone(),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/channels.html", blocks = ["main"])]
+struct ChannelsPage {
+    frame: Frame,
+    rows: Vec<Row>,
+}
+
+/// The list.
+pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wanted) -> Response {
+    let frame = Frame::new(&pages, &user, "alerts", "Channels");
+    let rows = {
+        let directory = pages.site.engine.directory().read();
+        let mut channels: Vec<&Channel> = directory.channels().values().collect();
+        channels.sort_by(|a, b| a.name.cmp(&b.name));
+        let rows = channels.into_iter().map(|one| Row::of(one, &directory));
+        rows.collect()
+    };
+    let page = ChannelsPage { frame, rows };
+    wanted.answer(&page.frame, &page, &page.as_main())
+}
+
+/// The address of a channel's page.
+fn path(channel: &Channel) -> String {
+    format!("{LIST}/{}", channel.id)
+}

@@ -1,0 +1,251 @@
+//! The form of a channel, for a new one or one that is edited. Where it leads is a secret: it is shown as `…`, and
+//! stays when that comes back. A signing secret that was made is shown once.
+
+use askama::Template;
+use axum::Form as Posted;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::channel::channel_to_wire;
+use vigilmon_proto::keys::CHANNEL;
+use vigilmon_proto::v1;
+
+use super::one::find;
+use super::{LIST, path};
+use crate::channels::name;
+use crate::engine::CommandError;
+use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look, title};
+use crate::http::pages::form_page::{About, Asking, FILL, Link, Stored, by, unknown_kind, version};
+use crate::http::pages::guard::Editor;
+use crate::http::pages::{Frame, Pages, Wanted, no, see_other};
+use crate::web_sessions::SignedIn;
+
+static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            looks: &[
+                look("name", "Name").like("on-call").hint(""),
+                look("slack.url", "Webhook URL")
+                    .like("https://hooks.slack.com/services/…")
+                    .hint("Of an incoming webhook of Slack, or of a service that takes the same."),
+                look("discord.url", "Webhook URL")
+                    .like("https://discord.com/api/webhooks/…")
+                    .hint("In Discord: Edit channel, Integrations, Webhooks, Copy webhook URL."),
+                look("webhook.url", "URL")
+                    .like("https://example.com/hooks/vigilmon")
+                    .hint("Each message is a POST, signed as Standard Webhooks are."),
+                look("email.to", "Addresses")
+                    .like("ops@example.com")
+                    .hint("One in a line."),
+            ],
+        },
+        Group {
+            title: "More",
+            looks: &[
+                look("webhook.secret", "Signing secret")
+                    .like("whsec_…")
+                    .hint("One is made, and shown once, when you leave this empty."),
+                look("fallback", "Fallback")
+                    .channels()
+                    .hint("Gets a copy of what this channel cannot deliver."),
+            ],
+        },
+    ],
+};
+
+#[derive(Template)]
+#[template(path = "pages/made_secret.html", blocks = ["main"])]
+struct MadeSecretPage {
+    frame: Frame,
+    path: String,
+    name: String,
+    secret: String,
+}
+
+/// The kinds that can be made. The demonstration alone has an inbox.
+fn kinds() -> impl Iterator<Item = &'static str> {
+    let kinds = CHANNEL.one_of.as_ref().map_or(&[][..], |rule| rule.keys);
+    kinds.iter().copied().filter(|kind| *kind != "inbox")
+}
+
+/// The empty form.
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(kind): Path<String>,
+) -> Response {
+    match kinds().find(|known| *known == kind) {
+        Some(kind) => asking(&pages, &user, wanted, kind, None).begin(),
+        None => unknown_kind("channel"),
+    }
+}
+
+/// Saves a new one.
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(kind): Path<String>,
+    Posted(sent): Sent,
+) -> Response {
+    let Some(kind) = kinds().find(|known| *known == kind) else {
+        return unknown_kind("channel");
+    };
+    let asking = asking(&pages, &user, wanted, kind, None);
+    let mut given = Given::sent(sent);
+    if given.take("do").as_deref() == Some(FILL) {
+        return asking.answer(&given, &Problems::none());
+    }
+    take(asking, None, given).await
+}
+
+/// The form, filled with what a channel is.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+) -> Response {
+    match find(&pages.site.engine, &reference) {
+        Ok(channel) => {
+            let kind = channel.kind.as_str();
+            asking(&pages, &user, wanted, kind, Some(&channel)).begin()
+        }
+        Err(error) => no(&error),
+    }
+}
+
+/// Saves what was edited, unless somebody else saved it meanwhile.
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+    Posted(sent): Sent,
+) -> Response {
+    match find(&pages.site.engine, &reference) {
+        Ok(channel) => {
+            let kind = channel.kind.as_str();
+            let asking = asking(&pages, &user, wanted, kind, Some(&channel));
+            take(asking, Some(channel), Given::sent(sent)).await
+        }
+        Err(error) => no(&error),
+    }
+}
+
+/// The form of a new channel, or of a stored one.
+fn asking<'a>(
+    pages: &'a Pages,
+    user: &'a SignedIn,
+    wanted: Wanted,
+    kind: &'static str,
+    edited: Option<&Channel>,
+) -> Asking<'a, v1::Channel> {
+    let new = |kind: &str| format!("/new/channel/{kind}");
+    let link = |other: &'static str| Link {
+        here: other == kind,
+        ..Link::to(new(other), title(other))
+    };
+    Asking {
+        pages,
+        user,
+        wanted,
+        here: "alerts",
+        list: Link::to(LIST, "Channels"),
+        can_try: false,
+        form: Form {
+            table: &CHANNEL,
+            kind,
+            layout: &LAYOUT,
+        },
+        about: match edited {
+            Some(channel) => About::Edited(stored(channel)),
+            None => About::New {
+                heading: "New channel",
+                form: new(kind),
+                kinds: kinds().map(link).collect(),
+                like: None,
+            },
+        },
+    }
+}
+
+fn stored(channel: &Channel) -> Stored<v1::Channel> {
+    Stored {
+        name: channel.name.to_string(),
+        // Secrets masked, its fallback by id.
+        message: channel_to_wire(channel, "", &|_| None),
+        version: channel.version,
+        page: path(channel),
+        form: format!("{}/edit", path(channel)),
+    }
+}
+
+async fn take(asking: Asking<'_, v1::Channel>, edited: Option<Channel>, given: Given) -> Response {
+    let engine = &asking.pages.site.engine;
+    let now = |edited: &Channel| find(engine, &edited.id.to_string()).map(|one| stored(&one));
+    let mut problems = Problems::none();
+    let channel = asking.read(&given, &mut problems);
+    if let Some(edited) = &edited
+        && asking.is_late(&given)
+    {
+        return asking.too_late(given, &channel, now(edited));
+    }
+    let saved = saved(&asking, edited.as_ref(), &given, &channel, problems).await;
+    let (saved, made) = match (saved, &edited) {
+        (Ok(saved), _) => saved,
+        (Err(CommandError::Conflict { .. }), Some(edited)) => {
+            return asking.too_late(given, &channel, now(edited));
+        }
+        (Err(error), _) => return asking.refused(&given, error),
+    };
+    let Some(secret) = made else {
+        return see_other(&path(&saved));
+    };
+    let page = MadeSecretPage {
+        frame: Frame::new(asking.pages, asking.user, "alerts", "Signing secret"),
+        path: path(&saved),
+        name: saved.name.to_string(),
+        secret,
+    };
+    asking.wanted.answer(&page.frame, &page, &page.as_main())
+}
+
+/// Saves it; with a signing secret that was made for it.
+async fn saved(
+    asking: &Asking<'_, v1::Channel>,
+    edited: Option<&Channel>,
+    given: &Given,
+    channel: &v1::Channel,
+    mut problems: Problems,
+) -> Result<(Channel, Option<String>), CommandError> {
+    let site = &asking.pages.site;
+    let name = name(given.one("name").trim(), &mut problems);
+    let kind = edited.map(|edited| edited.kind.clone());
+    let sealed = site
+        .channels
+        .seal_waiting(channel.kind.clone(), kind, &mut problems);
+    let sealed = sealed.await?;
+    let (Some(name), Some((kind, made)), true) = (name, sealed, problems.is_empty()) else {
+        return Err(problems.into());
+    };
+    let (engine, by, fallback) = (&site.engine, by(asking.user), channel.fallback.clone());
+    let saved = match edited {
+        Some(edited) => {
+            let id = edited.id.to_string();
+            let (name, kind, fallback) = (Some(name), Some(kind), Some(fallback));
+            let version = Some(version(given));
+            engine
+                .update_channel(by, &id, name, kind, fallback, version)
+                .await?
+        }
+        None => {
+            let fallback = Some(fallback).filter(|fallback| !fallback.is_empty());
+            engine.create_channel(by, name, kind, fallback).await?
+        }
+    };
+    Ok((saved, made))
+}

@@ -1,0 +1,141 @@
+//! What the fields of a form hold: as a browser sent it, or as they are filled.
+//!
+//! A field is sent under the path of its key. A list has a line for each text; texts that have several lines
+//! themselves, which only other clients make, are fields of their own.
+
+use std::collections::BTreeMap;
+
+use axum::Form;
+use vigilmon_proto::keys::{Key, ValueType};
+
+use super::Way;
+
+/// What the browser sends: a name may come more than once.
+pub(crate) type Sent = Form<Vec<(String, String)>>;
+
+/// The texts of the fields. Secrets may be among them.
+#[derive(Clone, Default)]
+pub(crate) struct Given(BTreeMap<String, Vec<String>>);
+
+impl Given {
+    /// What a browser sent. It writes the line ends of texts in one way of its own.
+    pub(crate) fn sent(pairs: Vec<(String, String)>) -> Self {
+        let mut given = Self::default();
+        for (name, value) in pairs {
+            let texts = given.0.entry(name).or_default();
+            texts.push(with_plain_line_ends(&value));
+        }
+        given
+    }
+
+    /// The only text of a field; empty without one.
+    pub(crate) fn one(&self, name: &str) -> &str {
+        self.all(name).first().map_or("", String::as_str)
+    }
+
+    pub(super) fn all(&self, name: &str) -> &[String] {
+        self.0.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn set(&mut self, name: &str, text: impl Into<String>) {
+        self.0.insert(name.to_owned(), vec![text.into()]);
+    }
+
+    /// Takes out what a button says.
+    pub(crate) fn take(&mut self, name: &str) -> Option<String> {
+        self.0.remove(name)?.into_iter().next()
+    }
+
+    #[cfg(test)]
+    pub(super) fn pairs(&self) -> Vec<(String, String)> {
+        let pairs = |(name, texts): (&String, &Vec<String>)| {
+            let texts = texts.iter().map(|text| (name.clone(), text.clone()));
+            texts.collect::<Vec<_>>()
+        };
+        self.0.iter().flat_map(pairs).collect()
+    }
+
+    /// Whether nothing is filled in.
+    pub(super) fn is_blank(&self) -> bool {
+        self.0.values().flatten().all(String::is_empty)
+    }
+
+    /// The lines of a field that has one text in each.
+    pub(crate) fn lines(&self, path: &str) -> Vec<String> {
+        let lines = self.all(path).iter().flat_map(|text| text.lines());
+        let lines = lines.filter(|line| !line.trim().is_empty());
+        let whole = self.all(&whole(path)).iter();
+        let whole = whole.filter(|text| !text.is_empty()).cloned();
+        lines.map(str::to_owned).chain(whole).collect()
+    }
+
+    /// Fills a field that has one text in each line.
+    pub(crate) fn set_lines(&mut self, path: &str, texts: Vec<String>) {
+        let needs_own = |text: &String| text.contains(['\n', '\r']) || text.trim().is_empty();
+        let (own, lines): (Vec<_>, Vec<_>) = texts.into_iter().partition(needs_own);
+        self.set(path, lines.join("\n"));
+        self.0.insert(whole(path), own);
+    }
+
+    pub(super) fn fill(&mut self, path: &str, way: Way, texts: Vec<String>) {
+        match way {
+            _ if texts.is_empty() => {}
+            Way::Line => self.set(path, texts.join(", ")),
+            Way::Lines => self.set_lines(path, texts),
+            Way::Area | Way::One | Way::Several | Way::Truth => {
+                self.0.insert(path.to_owned(), texts);
+            }
+            Way::Steps => {
+                let steps = texts.iter().filter_map(|text| text.split_once('='));
+                let (after, to) = steps.map(|(a, b)| (a.to_owned(), b.to_owned())).unzip();
+                self.0.insert(format!("{path}.after"), after);
+                self.0.insert(format!("{path}.to"), to);
+            }
+        }
+    }
+
+    /// After how long, and whom, as it was typed; rows that nothing stands in are left out.
+    pub(super) fn steps(&self, path: &str) -> Vec<(String, String)> {
+        let after = self.all(&format!("{path}.after")).iter();
+        let to = self.all(&format!("{path}.to")).iter();
+        let steps = after.zip(to).map(|(after, to)| (after.clone(), to.clone()));
+        let is_used =
+            |(after, to): &(String, String)| !(after.trim().is_empty() && to.trim().is_empty());
+        steps.filter(is_used).collect()
+    }
+
+    /// The texts that a key reads.
+    pub(super) fn texts<M>(&self, path: &str, way: Way, key: &Key<M>) -> Vec<String> {
+        match way {
+            Way::Lines => self.lines(path),
+            Way::Steps => {
+                let steps = self.steps(path).into_iter();
+                steps
+                    .map(|(after, to)| format!("{}={to}", after.trim()))
+                    .collect()
+            }
+            Way::Line if matches!(key.value, ValueType::Durations(_)) => {
+                let spans = self.one(path).split(',').map(str::trim);
+                let spans = spans.filter(|span| !span.is_empty());
+                spans.map(str::to_owned).collect()
+            }
+            Way::Line => {
+                let text = Some(self.one(path)).filter(|text| !text.trim().is_empty());
+                text.map(str::to_owned).into_iter().collect()
+            }
+            Way::Area | Way::One | Way::Several | Way::Truth => {
+                let texts = self.all(path).iter();
+                texts.filter(|text| !text.is_empty()).cloned().collect()
+            }
+        }
+    }
+}
+
+/// Where the texts of a list are that have several lines.
+pub(super) fn whole(path: &str) -> String {
+    format!("{path}.whole")
+}
+
+pub(super) fn with_plain_line_ends(text: &str) -> String {
+    text.replace("\r\n", "\n").replace('\r', "\n")
+}

@@ -1,0 +1,110 @@
+//! How the keys of a form look, and in which order they come.
+
+/// The groups of a form. The first is always open and has no title.
+pub(crate) struct Layout {
+    pub(crate) groups: &'static [Group],
+}
+
+/// Keys that belong together.
+#[derive(Clone, Copy)]
+pub(crate) struct Group {
+    pub(crate) title: &'static str,
+    pub(crate) looks: &'static [Look],
+}
+
+/// How the field of a key looks.
+#[derive(Clone, Copy)]
+pub(crate) struct Look {
+    /// The key, by the path that problems name: `http.url`.
+    pub(crate) path: &'static str,
+    pub(crate) label: &'static str,
+    /// An example; without one, the default.
+    pub(crate) like: &'static str,
+    /// What the key's own help says where it is absent.
+    pub(crate) hint: Option<&'static str>,
+    pub(crate) values: Values,
+    /// What people call its words, where that is something else.
+    pub(crate) called: &'static [(&'static str, &'static str)],
+    /// The field that a script makes a name of, while none is typed.
+    pub(crate) made_of: &'static str,
+    /// Whether two such fields stand side by side.
+    pub(crate) short: bool,
+}
+
+/// What the values of a key are, where the key does not say it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Values {
+    /// As the key says.
+    OfKey,
+    Channels,
+    /// Names of monitors and heartbeats, perhaps with more around them.
+    Watched,
+    Colour,
+}
+
+pub(crate) const fn look(path: &'static str, label: &'static str) -> Look {
+    Look {
+        path,
+        label,
+        like: "",
+        hint: None,
+        values: Values::OfKey,
+        called: &[],
+        made_of: "",
+        short: false,
+    }
+}
+
+impl Look {
+    pub(crate) const fn like(mut self, example: &'static str) -> Self {
+        self.like = example;
+        self
+    }
+
+    pub(crate) const fn hint(mut self, hint: &'static str) -> Self {
+        self.hint = Some(hint);
+        self
+    }
+
+    pub(crate) const fn channels(mut self) -> Self {
+        self.values = Values::Channels;
+        self
+    }
+
+    pub(crate) const fn watched(mut self) -> Self {
+        self.values = Values::Watched;
+        self
+    }
+
+    pub(crate) const fn colour(mut self) -> Self {
+        self.values = Values::Colour;
+        self
+    }
+
+    pub(crate) const fn called(mut self, names: &'static [(&'static str, &'static str)]) -> Self {
+        self.called = names;
+        self
+    }
+
+    pub(crate) const fn made_of(mut self, path: &'static str) -> Self {
+        self.made_of = path;
+        self
+    }
+
+    pub(crate) const fn short(mut self) -> Self {
+        self.short = true;
+        self
+    }
+}
+
+impl Layout {
+    pub(super) fn has(&self, values: Values) -> bool {
+        let mut looks = self.groups.iter().flat_map(|group| group.looks);
+        looks.any(|look| look.values == values)
+    }
+
+    pub(super) fn look(&self, path: &str) -> Option<&'static Look> {
+        let mut looks = self.groups.iter().flat_map(|group| group.looks);
+        looks.find(|look| look.path == path)
+    }
+}

@@ -1,0 +1,281 @@
+use vigilmon_proto::keys::{CHANNEL, MONITOR, ROUTE, STATUS_PAGE};
+use vigilmon_proto::v1;
+
+use super::*;
+
+const ID: &str = "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58";
+
+static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            looks: &[
+                look("name", "Name"),
+                look("http.url", "URL").like("https://"),
+            ],
+        },
+        Group {
+            title: "Tell",
+            looks: &[
+                look("notify", "Also tell").channels(),
+                look("to", "Tell").channels(),
+                look("fallback", "Fallback").channels(),
+            ],
+        },
+        Group {
+            title: "Page",
+            looks: &[
+                look("monitors", "What it shows").watched(),
+                look("accent", "Colour").colour(),
+                look("language", "Language").called(&[("de", "Deutsch")]),
+            ],
+        },
+    ],
+};
+
+fn form<M: Default>(table: &'static Table<M>, kind: &'static str) -> Form<M> {
+    Form {
+        table,
+        kind,
+        layout: &LAYOUT,
+    }
+}
+
+fn lists() -> Lists {
+    let pair = |a: &str, b: &str| vec![(a.to_owned(), b.to_owned())];
+    Lists {
+        channels: pair(ID, "on-call"),
+        regions: pair("eu-west", "EU-West"),
+        watched: ["api", "shop", "nightly"].map(str::to_owned).to_vec(),
+    }
+}
+
+/// Texts that are hard to keep.
+fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
+    match &key.value {
+        ValueType::Basic(_) => vec!["ann:a:b "],
+        ValueType::Body(_) => vec!["\r\n{\r\n \"a\": 1 }\r\n"],
+        ValueType::Word(words, _) => vec![words.all.last().expect("it has words").0],
+        ValueType::Words(words, _) => words.list(),
+        ValueType::Events(_) => vec!["opened", "system"],
+        ValueType::Duration(_) => vec!["1h30m"],
+        ValueType::Durations(_) => vec!["500ms", "2s"],
+        ValueType::Count(_) => vec!["3"],
+        ValueType::Truth(_) => vec!["true"],
+        ValueType::Texts(_) => vec!["\"status\": \"ok\" ", "a, b", "two\r\nlines", " "],
+        ValueType::Names(_) => vec![ID, "another"],
+        ValueType::Regions(_) => vec!["eu-west", "gone"],
+        ValueType::Labels(_) => vec!["a=b = c", "team=data"],
+        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+            vec!["Accept: */*", "Authorization: …"]
+        }
+        ValueType::Steps(_) => vec!["5m=on-call, another", "1h=boss"],
+        _ => vec!["200,302"],
+    }
+}
+
+/// What a browser makes of a form that nobody changes.
+fn sent(given: &Given) -> Given {
+    let pairs = given.pairs();
+    let lines = |text: &str| given::with_plain_line_ends(text).replace('\n', "\r\n");
+    Given::sent(
+        pairs
+            .into_iter()
+            .map(|(name, text)| (name, lines(&text)))
+            .collect(),
+    )
+}
+
+fn every_key_comes_back<M: Default>(form: &Form<M>) {
+    let leaves = form.leaves();
+    assert!(leaves.len() > 2);
+    let mut stored = M::default();
+    for leaf in &leaves {
+        let texts: Vec<String> = sample(leaf.key).into_iter().map(str::to_owned).collect();
+        assert_eq!(leaf.key.read(&texts, &mut stored), [], "{}", leaf.path);
+    }
+    let given = sent(&form.filled("a name", &stored, &lists()));
+    let mut problems = Problems::none();
+    let read = form.read(&given, Some(&stored), &mut problems);
+    assert_eq!(problems.to_string(), "");
+    assert_eq!(given.one("name"), "a name");
+    for leaf in &leaves {
+        assert_eq!(
+            leaf.key.texts(&read),
+            leaf.key.texts(&stored),
+            "{}",
+            leaf.path
+        );
+    }
+    assert_eq!(form.changes(("a", &stored), ("a", &read), &lists()), []);
+    let shown = form.fields(&given, &lists(), &problems).to_string();
+    for leaf in &leaves {
+        assert!(
+            shown.contains(&format!("name=\"{}", leaf.path)),
+            "{}",
+            leaf.path
+        );
+    }
+}
+
+#[test]
+fn every_key_of_the_tables_has_a_field_and_comes_back_through_it() {
+    every_key_comes_back(&form(&MONITOR, "http"));
+    every_key_comes_back(&form(&ROUTE, ""));
+    every_key_comes_back(&form(&STATUS_PAGE, ""));
+    for kind in ["slack", "discord", "webhook", "email"] {
+        every_key_comes_back(&form(&CHANNEL, kind));
+    }
+}
+
+#[test]
+fn what_cannot_be_read_is_said_at_its_field_and_stays_there() {
+    let form = form(&MONITOR, "http");
+    let pairs = [
+        ("name", "x"),
+        ("every", "<soon>"),
+        ("failures", "some"),
+        ("labels", "a=1\r\nb"),
+    ];
+    let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let given = Given::sent(pairs.to_vec());
+    let mut problems = Problems::none();
+    let spec = form.read(&given, None, &mut problems);
+    assert!(matches!(spec.kind, Some(v1::monitor_spec::Kind::Http(_))));
+    problems.add("http.json", "is wrong", "write --json '$.a == 1'");
+    problems.add("spec", "is too long", "");
+    let fields = form.fields(&given, &lists(), &problems);
+    assert_eq!(fields.others, ["spec: is too long"]);
+    let shown = fields.to_string();
+    for wrong in [
+        "id=\"every-wrong\"",
+        "id=\"failures-wrong\"",
+        "id=\"labels-wrong\"",
+        "is wrong; write json &#39;$.a == 1&#39;",
+    ] {
+        assert!(shown.contains(wrong), "{wrong}: {shown}");
+    }
+    assert!(shown.contains("value=\"&#60;soon&#62;\""), "{shown}");
+    assert_eq!(shown.matches("autofocus").count(), 1);
+}
+
+#[test]
+fn whoever_fills_in_a_form_is_told_of_no_flag_and_no_command() {
+    let form = form(&ROUTE, "");
+    let pairs = [("then.after", "soon"), ("then.to", "boss")];
+    let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let given = Given::sent(pairs.to_vec());
+    let mut problems = Problems::none();
+    form.read(&given, None, &mut problems);
+    let remedy = "add it first with `vigilmon channel add`";
+    problems.add("to", "channel `boss` does not exist", remedy);
+    let shown = form.fields(&given, &lists(), &problems).to_string();
+    assert!(shown.contains("write a time such as 15m"), "{shown}");
+    assert!(shown.contains("add it first under Alerts"), "{shown}");
+    assert!(!shown.contains("CHANNEL") && !shown.contains("vigilmon"));
+}
+
+#[test]
+fn names_are_offered_that_are_not_on_the_list_yet() {
+    let entries = ["Core/api=Public API", " shop "].map(str::to_owned);
+    let offered = offered_names(&entries, &lists().watched);
+    let names: Vec<(&str, bool)> = offered
+        .names
+        .iter()
+        .map(|(a, b)| (a.as_str(), *b))
+        .collect();
+    assert_eq!(names, [("nightly", false), ("api", true), ("shop", true)]);
+    assert_eq!((offered.others(), offered.more), (1, 0));
+    let many: Vec<String> = (0..OFFERED_MAX + 7).map(|n| n.to_string()).collect();
+    let offered = offered_names(&entries, &many);
+    assert_eq!((offered.others(), offered.more), (OFFERED_MAX, 7));
+}
+
+#[test]
+fn a_picture_that_changes_is_named_and_not_written_out() {
+    let form = form(&STATUS_PAGE, "");
+    let page = |logo: &str| v1::StatusPage {
+        logo: logo.to_owned(),
+        ..v1::StatusPage::default()
+    };
+    let said = |from: &str, to: &str| {
+        let changes = form.changes(("a", &page(from)), ("a", &page(to)), &lists());
+        let changes = changes.into_iter();
+        changes.map(|one| (one.from, one.to)).collect::<Vec<_>>()
+    };
+    let pair = |a: &str, b: &str| vec![(a.to_owned(), b.to_owned())];
+    assert_eq!(
+        said("data:1", "data:2"),
+        pair("a picture", "another picture")
+    );
+    assert_eq!(said("data:1", ""), pair("a picture", "–"));
+    assert_eq!(said("data:1", "data:1"), []);
+}
+
+#[test]
+fn an_empty_form_is_the_default_and_shows_what_that_is() {
+    let form = form(&MONITOR, "http");
+    let mut problems = Problems::none();
+    let spec = form.read(&Given::default(), None, &mut problems);
+    assert!(problems.is_empty());
+    assert_eq!((spec.failures, spec.quorum.as_str()), (None, ""));
+    let shown = form.fields(&Given::default(), &lists(), &problems);
+    assert!(
+        !shown.groups.iter().skip(1).any(|group| group.open),
+        "it is calm"
+    );
+    let shown = shown.to_string();
+    assert!(shown.contains("placeholder=\"majority\""), "{shown}");
+    assert!(
+        shown.contains("<option value=\"critical\" selected>"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn what_an_edit_changes_is_said_with_names_and_without_secrets() {
+    let form = form(&CHANNEL, "slack");
+    let channel = |url: &str, fallback: &str| v1::Channel {
+        kind: Some(v1::channel::Kind::Slack(v1::SlackChannel {
+            url: url.to_owned(),
+        })),
+        fallback: fallback.to_owned(),
+        ..v1::Channel::default()
+    };
+    let (stored, wanted) = (channel("…", ""), channel("https://hunter2", ID));
+    let changes = form.changes(("a", &stored), ("b", &wanted), &lists());
+    let said: Vec<String> = changes
+        .iter()
+        .map(|one| format!("{}: {} → {}", one.field, one.from, one.to))
+        .collect();
+    assert_eq!(
+        said,
+        [
+            "Name: a → b",
+            "Url: … → another value",
+            "Fallback: – → on-call"
+        ]
+    );
+}
+
+#[test]
+fn passwords_and_keys_that_were_typed_are_not_repeated_as_changes() {
+    let form = form(&MONITOR, "http");
+    let spec = |pairs: &[(&str, &str)]| {
+        let pairs = pairs
+            .iter()
+            .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()));
+        form.read(&Given::sent(pairs.collect()), None, &mut Problems::none())
+    };
+    let stored = spec(&[("http.basic", "ann:…"), ("http.header", "X-Api-Key: …")]);
+    let wanted = spec(&[
+        ("http.basic", "ann:hunter2"),
+        ("http.header", "X-Api-Key: hunter2\nAccept: */*"),
+    ]);
+    let changes = form.changes(("a", &stored), ("a", &wanted), &lists());
+    let said: Vec<&str> = changes.iter().map(|one| one.to.as_str()).collect();
+    assert_eq!(
+        said,
+        ["X-Api-Key: another value, Accept: */*", "ann:another value"]
+    );
+}

@@ -1,0 +1,373 @@
+//! The form of a monitor: a new one, one like another, or one that is edited. It can be tried in every region before
+//! it is saved.
+//!
+//! Stored secrets are shown as `…`. What comes back so stands for the secret of the monitor that the form names: the
+//! edited one, or the one that a new one was made like. It stays for the same host only: who types another URL seldom
+//! means to send it there.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Form as Posted;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use vigilmon_common::assertion::white_space;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::monitor::draft::MonitorDraft;
+use vigilmon_common::name::NAME_MAX;
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::monitor::{draft_over, spec_to_edit};
+use vigilmon_proto::keys::MONITOR;
+use vigilmon_proto::v1;
+
+use self::moved::refuse_moved_secrets;
+use super::layout::{self, KEYWORD};
+use super::path;
+use crate::engine::{CheckTarget, CommandError};
+use crate::http::pages::check::{self, ROWS};
+use crate::http::pages::fields::{Form, Given, Sent, title};
+use crate::http::pages::form_page::{
+    About, Asking, FILL, FormPage, Link, Stored, add_new, by, unknown_kind, version,
+};
+use crate::http::pages::guard::Editor;
+use crate::http::pages::{Pages, Wanted, failed, no, see_other};
+use crate::web_sessions::SignedIn;
+
+mod moved;
+
+/// What a monitor is called that is tried before it has a name.
+const UNNAMED: &str = "check";
+/// The form of a heartbeat.
+pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
+/// The texts that a body must contain, and what its JSON must say.
+const CONTAINS: &str = "http.contains";
+const JSON: &str = "http.json";
+
+/// What is watched, as people choose it: a kind of check, or an HTTP check for the sake of a keyword.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) struct Sort(&'static str);
+
+impl Sort {
+    const KEYWORD: Self = Self("keyword");
+
+    fn all() -> impl Iterator<Item = Self> {
+        let kinds = MONITOR.one_of.as_ref().map_or(&[][..], |rule| rule.keys);
+        let after = |kind: &&'static str| match *kind {
+            "http" => vec![Self("http"), Self::KEYWORD],
+            kind => vec![Self(kind)],
+        };
+        kinds.iter().flat_map(after)
+    }
+
+    fn named(name: &str) -> Option<Self> {
+        Self::all().find(|sort| sort.0 == name)
+    }
+
+    fn of(monitor: &Monitor) -> Self {
+        match monitor.spec.kind.http() {
+            Some(http) if !http.contains.is_empty() => Self::KEYWORD,
+            Some(_) | None => Self(monitor.spec.kind.as_str()),
+        }
+    }
+
+    fn title(self) -> String {
+        match self.0 {
+            "grpc" => "gRPC".to_owned(),
+            kind @ ("http" | "tcp" | "tls" | "dns") => kind.to_uppercase(),
+            kind => title(kind),
+        }
+    }
+
+    fn path(self) -> String {
+        format!("/new/monitor/{}", self.0)
+    }
+
+    fn form(self) -> Form<v1::MonitorSpec> {
+        let (kind, layout) = match self {
+            Self::KEYWORD => ("http", &KEYWORD),
+            Self(kind) => (kind, layout::of(kind)),
+        };
+        Form {
+            table: &MONITOR,
+            kind,
+            layout,
+        }
+    }
+}
+
+/// The forms of all that can be watched; `here` is the path of the one that is shown.
+pub(crate) fn kinds(here: &str) -> Vec<Link> {
+    let monitors = Sort::all().map(|sort| (sort.path(), sort.title()));
+    let all = monitors.chain([(HEARTBEAT_PATH.to_owned(), "Heartbeat".to_owned())]);
+    all.map(|(path, name)| Link {
+        here: path == here,
+        ..Link::to(path, name)
+    })
+    .collect()
+}
+
+/// The monitor that a form takes stored secrets from.
+enum Source {
+    /// A new one is made like it.
+    Like(Arc<Monitor>),
+    Edited(Arc<Monitor>),
+}
+
+impl Source {
+    const fn monitor(&self) -> &Arc<Monitor> {
+        match self {
+            Self::Like(monitor) | Self::Edited(monitor) => monitor,
+        }
+    }
+
+    fn edited(&self) -> Option<MonitorId> {
+        match self {
+            Self::Like(_) => None,
+            Self::Edited(monitor) => Some(monitor.id),
+        }
+    }
+}
+
+/// The empty form.
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(sort): Path<String>,
+) -> Response {
+    match Sort::named(&sort) {
+        Some(sort) => asking(&pages, &user, wanted, sort, None).begin(),
+        None => unknown_kind("monitor"),
+    }
+}
+
+/// The form for a new one, filled with what another one is.
+pub(crate) async fn duplicate(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+) -> Response {
+    let monitor = match pages.site.engine.monitor(&reference) {
+        Ok(monitor) => monitor,
+        Err(error) => return no(&error),
+    };
+    let like = Source::Like(Arc::clone(&monitor));
+    let asking = asking(&pages, &user, wanted, Sort::of(&monitor), Some(&like));
+    let mut given = asking.filled(&stored(&monitor));
+    let name = format!("{} copy", monitor.spec.name);
+    let fits = name.chars().count() <= NAME_MAX;
+    given.set("name", if fits { name } else { String::new() });
+    asking.answer(&given, &Problems::none())
+}
+
+/// Saves a new one, or tries it.
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(sort): Path<String>,
+    Posted(sent): Sent,
+) -> Response {
+    let given = Given::sent(sent);
+    let Some(sort) = Sort::named(&sort) else {
+        return unknown_kind("monitor");
+    };
+    // One that is gone has no secrets to give any more.
+    let like = pages.site.engine.monitor(given.one("like")).ok();
+    let like = like.map(Source::Like);
+    let asking = asking(&pages, &user, wanted, sort, like.as_ref());
+    take(asking, sort, like, given).await
+}
+
+/// The form, filled with what a monitor is.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+) -> Response {
+    match pages.site.engine.monitor(&reference) {
+        Ok(monitor) => {
+            let sort = Sort::of(&monitor);
+            let edited = Source::Edited(monitor);
+            asking(&pages, &user, wanted, sort, Some(&edited)).begin()
+        }
+        Err(error) => no(&error),
+    }
+}
+
+/// Saves what was edited, unless somebody else saved it meanwhile; or tries it.
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+    Posted(sent): Sent,
+) -> Response {
+    match pages.site.engine.monitor(&reference) {
+        Ok(monitor) => {
+            let sort = Sort::of(&monitor);
+            let edited = Source::Edited(monitor);
+            let asking = asking(&pages, &user, wanted, sort, Some(&edited));
+            take(asking, sort, Some(edited), Given::sent(sent)).await
+        }
+        Err(error) => no(&error),
+    }
+}
+
+/// The form of a new monitor, or of a stored one.
+fn asking<'a>(
+    pages: &'a Pages,
+    user: &'a SignedIn,
+    wanted: Wanted,
+    sort: Sort,
+    source: Option<&Source>,
+) -> Asking<'a, v1::MonitorSpec> {
+    let new = |kinds, like| About::New {
+        heading: "New monitor",
+        form: sort.path(),
+        kinds,
+        like,
+    };
+    Asking {
+        pages,
+        user,
+        wanted,
+        here: "monitor",
+        list: Link::to("/", "Overview"),
+        can_try: true,
+        form: sort.form(),
+        about: match source {
+            Some(Source::Edited(monitor)) => About::Edited(stored(monitor)),
+            Some(Source::Like(like)) => {
+                let spec = spec_to_edit(&like.spec);
+                new(Vec::new(), Some((like.id.to_string(), spec)))
+            }
+            None => new(kinds(&sort.path()), None),
+        },
+    }
+}
+
+fn stored(monitor: &Monitor) -> Stored<v1::MonitorSpec> {
+    Stored {
+        name: monitor.spec.name.to_string(),
+        message: spec_to_edit(&monitor.spec),
+        version: monitor.version,
+        page: path(monitor.id),
+        form: format!("{}/edit", path(monitor.id)),
+    }
+}
+
+/// Does what a button of the form says.
+async fn take(
+    asking: Asking<'_, v1::MonitorSpec>,
+    sort: Sort,
+    source: Option<Source>,
+    mut given: Given,
+) -> Response {
+    let instead = given.take("instead");
+    if let Some(assertion) = &instead {
+        write_instead(&mut given, assertion);
+    }
+    let button = given.take("do");
+    if button.as_deref() == Some(FILL) {
+        return asking.answer(&given, &Problems::none());
+    }
+    let tries = button.is_some() || instead.is_some();
+
+    let engine = &asking.pages.site.engine;
+    let now = |id: MonitorId| engine.monitor(&id.to_string()).map(|one| stored(&one));
+    let edited = source.as_ref().and_then(Source::edited);
+    let mut problems = Problems::none();
+    let spec = asking.read(&given, &mut problems);
+    if let Some(id) = edited
+        && !tries
+        && asking.is_late(&given)
+    {
+        return asking.too_late(given, &spec, now(id));
+    }
+    if sort == Sort::KEYWORD && edited.is_none() && !looks_at_body(&given) {
+        let remedy = "write it as it stands there, or choose HTTP above";
+        problems.add(CONTAINS, "say what the body must contain", remedy);
+    }
+    let name = match given.one("name").trim() {
+        "" if tries => UNNAMED,
+        name => name,
+    };
+    let kept = source.as_ref().map(|source| &source.monitor().spec);
+    if let Some(kept) = kept {
+        refuse_moved_secrets(&spec, kept, &mut problems);
+    }
+    let draft = draft_over(name, &spec, kept, &mut problems);
+    if let Err(found) = engine.check_draft(&draft) {
+        add_new(&mut problems, found);
+    }
+    if !problems.is_empty() {
+        return asking.answer(&given, &problems);
+    }
+    if tries {
+        return try_it(&asking, &given, draft);
+    }
+    let by = by(asking.user);
+    let saved = match edited {
+        // By its id: its name may change hands meanwhile.
+        Some(id) => {
+            let (id, version) = (id.to_string(), Some(version(&given)));
+            let saved = engine.update_monitor(by, &id, version, |_| Ok(draft));
+            saved.await
+        }
+        None => engine.create_monitor(by, draft).await,
+    };
+    match (saved, edited) {
+        (Ok(monitor), _) => see_other(&path(monitor.id)),
+        (Err(CommandError::Conflict { .. }), Some(id)) => asking.too_late(given, &spec, now(id)),
+        (Err(error), _) => asking.refused(&given, error),
+    }
+}
+
+/// The form with what each region sees beside it.
+fn try_it(asking: &Asking<'_, v1::MonitorSpec>, given: &Given, draft: MonitorDraft) -> Response {
+    let engine = &asking.pages.site.engine;
+    let asked = match engine.check(CheckTarget::Inline(Box::new(draft))) {
+        Ok(asked) => asked,
+        Err(error) => return asking.refused(given, error),
+    };
+    let page = FormPage {
+        rows: Some(ROWS),
+        ..asking.page(given, &Problems::none())
+    };
+    match page.render() {
+        Ok(page) => check::streamed(&page, asked, engine.clone(), true),
+        Err(_) => failed(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "this page cannot be shown",
+        ),
+    }
+}
+
+/// Whether something is demanded of the body.
+fn looks_at_body(given: &Given) -> bool {
+    let demands = [CONTAINS, "http.not_contains", "http.matches", JSON];
+    demands.iter().any(|path| !given.lines(path).is_empty())
+}
+
+/// Writes a JSON assertion in place of the keyword that it was suggested for.
+fn write_instead(given: &mut Given, assertion: &str) {
+    let mut keywords = given.lines(CONTAINS);
+    let stands_for = |keyword: &String| white_space::stands_for(assertion, keyword);
+    if let Some(at) = keywords.iter().position(stands_for) {
+        keywords.remove(at);
+        given.set_lines(CONTAINS, keywords);
+    }
+    let mut demands = given.lines(JSON);
+    if !demands.iter().any(|demand| demand == assertion) {
+        demands.push(assertion.to_owned());
+        given.set_lines(JSON, demands);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,410 @@
+//! A monitor's response times over a day to three months: a small chart for each region, all on one
+//! scale, and the same values as a table.
+//!
+//! The charts are SVG of attributes only, and complete without scripts. Five regions in one drawing would be
+//! ten lines that only their colours tell apart; in drawings of their own they need none.
+//!
+//! An open page is rendered anew with every result that comes. What is drawn here reads the disk, so it is kept
+//! for a minute.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use serde::Deserialize;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::{Incident, Scope};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Region;
+use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Summary};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{LATELY, Span, Spans, outages};
+
+use super::format::{When, measured};
+use super::uptime::SPANS;
+use crate::engine::{CommandError, Handle};
+
+const DAY: Duration = Duration::from_hours(24);
+/// The width of a chart, in its own units.
+const WIDTH: i64 = 1000;
+/// The height of a chart, in its own units.
+const HEIGHT: i64 = 200;
+/// The least width of an outage: of 90 days, ten minutes would be a tenth of a unit.
+const OUTAGE_WIDTH: i64 = 3;
+/// Most lines across a chart, above that of zero.
+const LINES: u64 = 4;
+/// Incidents that are looked at, the newest first.
+const INCIDENTS: usize = 500;
+/// How long a chart is shown before its monitor's results are read again.
+const KEPT: Duration = Duration::from_mins(1);
+/// Charts that are kept, of at most some 60 kB each.
+const CHARTS: usize = 64;
+
+/// A span that can be chosen, one of [`LATELY`]: its word in the page's address, and its length.
+type Period = (&'static str, Duration);
+
+/// Which span is wanted; whatever cannot be read is the first.
+#[derive(Deserialize)]
+pub(super) struct Asked {
+    #[serde(default)]
+    span: String,
+}
+
+impl Asked {
+    fn period(&self) -> Period {
+        let named = LATELY.into_iter().find(|(word, _)| *word == self.span);
+        named.unwrap_or(LATELY[0])
+    }
+}
+
+/// A part of the page as it was rendered.
+#[derive(Clone)]
+pub(super) struct Rendered(Arc<str>);
+
+/// A template rendered it.
+impl HtmlSafe for Rendered {}
+
+impl std::fmt::Display for Rendered {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// A monitor, and the word of a span.
+type Key = (MonitorId, &'static str);
+
+/// Charts that were rendered lately, and when.
+#[derive(Clone, Default)]
+pub(super) struct Charts(Arc<Mutex<BTreeMap<Key, (Time, Rendered)>>>);
+
+impl Charts {
+    fn get(&self, key: Key, now: Time) -> Option<Rendered> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // A clock that was set back must not keep one for longer.
+        all.retain(|_, (made, _)| (*made..*made + KEPT).contains(&now));
+        all.get(&key).map(|(_, rendered)| rendered.clone())
+    }
+
+    fn put(&self, key: Key, now: Time, rendered: &Rendered) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() < CHARTS {
+            all.insert(key, (now, rendered.clone()));
+        }
+    }
+
+    /// The response times of a monitor over the span that is wanted.
+    pub(super) async fn of(
+        &self,
+        engine: &Handle,
+        monitor: &Monitor,
+        asked: &Asked,
+    ) -> Result<Rendered, CommandError> {
+        let (word, length) = asked.period();
+        let key = (monitor.id, word);
+        let now = engine.clock().now();
+        if let Some(known) = self.get(key, now) {
+            return Ok(known);
+        }
+        let span = SteppedSpan::last(length, now);
+        let history = &engine.stores().history;
+        let points = history.response_times(monitor.id, span).await;
+        let points = points.map_err(|error| CommandError::Unavailable(error.to_string()))?;
+        let incidents = engine.incidents_behind(Some(monitor.id), None, false, INCIDENTS);
+        let incidents = incidents.await?;
+        let with_results = points.keys().map(|(region, _)| region);
+        let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
+        let directory = engine.directory().read();
+        let named = |region: &Region| (region.clone(), directory.display_name(region));
+        let regions: Vec<_> = regions.into_iter().map(named).collect();
+        drop(directory);
+        let chart = Part::new(
+            word,
+            span,
+            monitor.spec.interval,
+            &regions,
+            &points,
+            &incidents,
+        );
+        let rendered = chart.render();
+        let rendered = rendered.map_err(|e| CommandError::Unavailable(e.to_string()))?;
+        let rendered = Rendered(rendered.into());
+        self.put(key, now, &rendered);
+        Ok(rendered)
+    }
+}
+
+/// When a monitor was down as a region saw it: what counts as down for its uptime, and what was down only
+/// there.
+fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
+    let mut down = Spans::default();
+    let mut add = |from, to: Option<Time>| {
+        let to = to.unwrap_or(now);
+        down.add(Span { from, to });
+    };
+    for incident in incidents {
+        for outage in outages(incident) {
+            add(outage.from, outage.to);
+        }
+        // In which regions one began that widened later is not stored.
+        if incident.scope == Scope::Regional && incident.named.contains(region) {
+            add(incident.started_at, incident.ended_at);
+        }
+    }
+    down
+}
+
+#[derive(Template)]
+#[template(path = "pages/response_times.html")]
+struct Part {
+    periods: Vec<(&'static str, &'static str, bool)>,
+    /// The heights of the lines across, from the top.
+    scale: Vec<String>,
+    /// The lines themselves.
+    lines: String,
+    /// What the time axis says, at equal distances: HTML of digits and fixed words.
+    axis: Vec<String>,
+    /// The width of what tells a value to who points at it.
+    column: i64,
+    charts: Vec<Chart>,
+    rows: Vec<Row>,
+}
+
+/// The drawing of a region.
+struct Chart {
+    region: String,
+    median: String,
+    p95: String,
+    /// Each as the `d` of a path.
+    outages: String,
+    median_line: String,
+    p95_line: String,
+    values: Vec<Value>,
+}
+
+/// What is said of a point to who points at it.
+struct Value {
+    x: i64,
+    title: String,
+}
+
+/// A point in the table, with what each region has of it.
+struct Row {
+    at: String,
+    cells: Vec<String>,
+}
+
+impl Part {
+    fn new(
+        chosen: &str,
+        span: SteppedSpan,
+        interval: Duration,
+        regions: &[(Region, String)],
+        points: &Points,
+        incidents: &[Arc<Incident>],
+    ) -> Self {
+        let longest = points.values().filter_map(Summary::p95).max();
+        let (step, count) = scale(longest.unwrap_or_default());
+        let drawing = Drawing {
+            span,
+            end: span.points().last().unwrap_or(span.from) + span.step,
+            top: step * u32::try_from(count).unwrap_or(u32::MAX),
+            // Of a monitor that is checked more rarely than points come, most of these are empty.
+            reach: span.step.max(interval * 2),
+        };
+        let line = |n: u64| {
+            let y = i64::try_from(n).unwrap_or(0) * HEIGHT / i64::try_from(count).unwrap_or(1);
+            format!("M0 {y}h{WIDTH}")
+        };
+        let chart = |(region, name): &(Region, String)| {
+            let own = points.iter().filter(|((of, _), _)| of == region);
+            let own: Vec<_> = own.map(|((_, at), summary)| (*at, summary)).collect();
+            drawing.chart(name, &own, &down_in(region, incidents, span.to))
+        };
+        let periods = LATELY.into_iter().zip(SPANS);
+        let periods = periods.map(|((word, _), name)| (word, name, word == chosen));
+        Self {
+            periods: periods.collect(),
+            scale: (0..=count).rev().map(|n| height(step, n)).collect(),
+            lines: (0..=count).map(line).collect(),
+            axis: drawing.axis(),
+            column: drawing.x(span.from + span.step).max(1),
+            charts: regions.iter().map(chart).collect(),
+            rows: rows(span, regions, points),
+        }
+    }
+}
+
+/// Where things are drawn.
+struct Drawing {
+    span: SteppedSpan,
+    end: Time,
+    /// The duration at the upper edge.
+    top: Duration,
+    /// Points that are further apart are not joined: nothing was observed between them.
+    reach: Duration,
+}
+
+impl Drawing {
+    fn x(&self, at: Time) -> i64 {
+        let millis = |span: Duration| i64::try_from(span.as_millis()).unwrap_or(i64::MAX);
+        let whole = millis(self.end.since(self.span.from)).max(1);
+        (millis(at.since(self.span.from)).saturating_mul(WIDTH) / whole).min(WIDTH)
+    }
+
+    fn y(&self, took: Duration) -> i64 {
+        let (took, top) = (took.as_micros(), self.top.as_micros().max(1));
+        HEIGHT - i64::try_from(took * HEIGHT.unsigned_abs() as u128 / top).unwrap_or(HEIGHT)
+    }
+
+    fn chart(&self, name: &str, points: &[(Time, &Summary)], down: &Spans) -> Chart {
+        let mut whole = Summary::default();
+        points.iter().for_each(|(_, summary)| whole.merge(summary));
+        let value = |(at, summary): &(Time, &Summary)| Value {
+            x: self.x(*at + self.span.step / 2),
+            title: format!("{}: {}", when(*at, self.span.step), said(summary)),
+        };
+        Chart {
+            region: name.to_owned(),
+            median: whole.median().map(measured).unwrap_or_default(),
+            p95: whole.p95().map(measured).unwrap_or_default(),
+            outages: self.outages(down),
+            median_line: self.line(points, Summary::median),
+            p95_line: self.line(points, Summary::p95),
+            values: points.iter().map(value).collect(),
+        }
+    }
+
+    /// A line through all points that have a value, open where there are none. The marks of uptime do not
+    /// matter: agents check on while the coordinator is away, and deliver their results later.
+    fn line(&self, points: &[(Time, &Summary)], value: fn(&Summary) -> Option<Duration>) -> String {
+        let mut line = String::new();
+        let mut last: Option<Time> = None;
+        for (at, summary) in points {
+            let Some(took) = value(summary) else { continue };
+            let (x, y) = (self.x(*at + self.span.step / 2), self.y(took));
+            let joined = last.is_some_and(|last| at.since(last) <= self.reach);
+            // A line begins where its first point does, not in the middle: one without a neighbour is seen.
+            let _ = match joined {
+                true => write!(line, " {x} {y}"),
+                false => write!(line, "M{} {y}L{x} {y}", self.x(*at)),
+            };
+            last = Some(*at);
+        }
+        line
+    }
+
+    /// Bars, each wide enough to be seen, that do not overlap.
+    fn outages(&self, down: &Spans) -> String {
+        let shown = Span {
+            from: self.span.from,
+            to: self.end,
+        };
+        let mut path = String::new();
+        let mut drawn = 0;
+        for one in down.within(shown) {
+            let from = self.x(one.from).min(WIDTH - OUTAGE_WIDTH);
+            let to = self.x(one.to).max(from + OUTAGE_WIDTH);
+            let from = from.max(drawn);
+            if to > from {
+                let _ = write!(path, "M{from} 0h{}v{HEIGHT}H{from}z", to - from);
+                drawn = to;
+            }
+        }
+        path
+    }
+
+    /// Five moments at equal distances.
+    fn axis(&self) -> Vec<String> {
+        let whole = self.end.since(self.span.from);
+        let moment = |n: u32| self.span.from + whole * n / 4;
+        let text = |at: Time| match self.span.step < HOUR {
+            true => When::clock(at).to_string(),
+            false => date(at),
+        };
+        (0..=4).map(moment).map(text).collect()
+    }
+}
+
+/// The table: all points that anything was observed in, the newest first.
+fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec<Row> {
+    let row = |at: Time| {
+        let of = |region: &Region| points.get(&(region.clone(), at));
+        let found: Vec<_> = regions.iter().map(|(region, _)| of(region)).collect();
+        found.iter().any(Option::is_some).then(|| Row {
+            at: when(at, span.step),
+            cells: found
+                .into_iter()
+                .map(|one| one.map_or_else(String::new, said))
+                .collect(),
+        })
+    };
+    let mut rows: Vec<Row> = span.points().filter_map(row).collect();
+    rows.reverse();
+    rows
+}
+
+/// `84 ms, p95 212 ms`, and what failed.
+fn said(summary: &Summary) -> String {
+    let all = summary.up + summary.degraded + summary.down;
+    let times = summary.median().zip(summary.p95());
+    let times = times.map(|(median, p95)| format!("{}, p95 {}", measured(median), measured(p95)));
+    match (times, summary.down) {
+        (Some(times), 0) => times,
+        (Some(times), down) => format!("{times}, {down} of {all} down"),
+        (None, 0) => "nothing conclusive".to_owned(),
+        (None, _) => format!("all {all} down"),
+    }
+}
+
+/// The distance of lines across, and how many there are: round numbers, with `longest` below the last.
+fn scale(longest: Duration) -> (Duration, u64) {
+    let millis = u64::try_from(longest.as_micros().div_ceil(1000)).unwrap_or(u64::MAX);
+    let magnitudes = (0..16).map(|power| 10_u64.pow(power));
+    let mut steps = magnitudes.flat_map(|one| [one, 2 * one, 5 * one]);
+    let fits = |step: &u64| millis <= step * LINES;
+    let step = steps.find(fits).unwrap_or(u64::MAX / LINES);
+    (Duration::from_millis(step), millis.div_ceil(step).max(1))
+}
+
+/// What stands beside a line: `0`, `50 ms`, `1.5 s`.
+fn height(step: Duration, n: u64) -> String {
+    let millis = u64::try_from(step.as_millis()).unwrap_or(u64::MAX) * n;
+    match millis {
+        0 => "0".to_owned(),
+        1..1000 => format!("{millis} ms"),
+        _ if millis.is_multiple_of(1000) => format!("{} s", millis / 1000),
+        // Steps are round: one digit is all that is left.
+        _ => format!("{}.{} s", millis / 1000, millis % 1000 / 100),
+    }
+}
+
+/// When a point begins, as fine as it is long; in UTC, since no script makes titles local.
+fn when(at: Time, step: Duration) -> String {
+    let iso = at.to_rfc3339();
+    let clock = iso.get(11..16).unwrap_or_default();
+    if step >= DAY {
+        date(at)
+    } else if step >= HOUR {
+        format!("{} {clock} UTC", date(at))
+    } else {
+        format!("{clock} UTC")
+    }
+}
+
+/// `2 Mar`.
+fn date(at: Time) -> String {
+    const MONTHS: [&str; 12] = [
+        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+    ];
+    let iso = at.to_rfc3339();
+    let number = |part: Option<&str>| part.and_then(|part| part.parse::<usize>().ok());
+    let month = number(iso.get(5..7)).and_then(|month| MONTHS.get(month.wrapping_sub(1)));
+    let day = number(iso.get(8..10)).unwrap_or_default();
+    format!("{day} {}", month.copied().unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,225 @@
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::{
+    Author, IncidentLog, MonitorFacts, Resolution, Subject, TransitionKind,
+};
+use vigilmon_common::monitor::Severity;
+use vigilmon_common::outcome::{OutcomeKind, Reason, ReasonCode};
+use vigilmon_common::result::Phases;
+
+use super::*;
+
+fn now() -> Time {
+    Time::parse_rfc3339("2026-03-08T10:20:00Z").unwrap()
+}
+
+fn regions(count: usize) -> Vec<(Region, String)> {
+    let all = ["ap-east", "eu-north", "eu-west", "us-east", "us-west"];
+    let all = all.into_iter().take(count);
+    let named = all.map(|id| {
+        let region = Region::parse(id).unwrap();
+        let name = region.display_name();
+        (region, name)
+    });
+    named.collect()
+}
+
+fn summary(took_ms: &[u64], down: u32) -> Summary {
+    let mut summary = Summary {
+        down,
+        ..Summary::default()
+    };
+    for took in took_ms {
+        let took = Duration::from_millis(*took);
+        summary.add(OutcomeKind::Up, took, &Phases::default());
+    }
+    summary
+}
+
+fn span((_, length): Period) -> SteppedSpan {
+    SteppedSpan::last(length, now())
+}
+
+fn render(
+    period: Period,
+    regions: &[(Region, String)],
+    points: &Points,
+    incidents: &[Arc<Incident>],
+) -> String {
+    let every = Duration::from_secs(30);
+    let part = Part::new(period.0, span(period), every, regions, points, incidents);
+    part.render().unwrap()
+}
+
+/// All `d` of the paths of a class.
+fn paths(html: &str, class: &str) -> Vec<String> {
+    let start = format!("<path class=\"{class}\" d=\"");
+    let behind = html.split(start.as_str()).skip(1);
+    let path = |rest: &str| rest.split('"').next().unwrap().to_owned();
+    behind.map(path).collect()
+}
+
+#[test]
+fn a_line_is_open_where_nothing_was_observed() {
+    let (week, regions) = (LATELY[1], regions(1));
+    let times: Vec<Time> = span(week).points().collect();
+    let point = |n: usize| ((regions[0].0.clone(), times[n]), summary(&[100], 0));
+    let points: Points = [0, 1, 2, 40, 41, 83].map(point).into();
+    let html = render(week, &regions, &points, &[]);
+    let line = &paths(&html, "median")[0];
+    assert_eq!(line.matches('M').count(), 3, "{line}");
+    assert_eq!(line.matches(' ').count(), 2 * 6, "{line}");
+    assert!(
+        html.contains("<title>1 Mar 12:00 UTC: 99 ms, p95 99 ms</title>"),
+        "{html}"
+    );
+}
+
+#[test]
+fn a_monitor_that_is_checked_rarely_has_a_line_too() {
+    let (day, regions) = (LATELY[0], regions(1));
+    let hourly = span(day).points().step_by(4);
+    let points = hourly.map(|at| ((regions[0].0.clone(), at), summary(&[100], 0)));
+    let points: Points = points.collect();
+    let line = |every| {
+        let part = Part::new(day.0, span(day), every, &regions, &points, &[]);
+        part.charts[0].median_line.matches('M').count()
+    };
+    assert_eq!(line(HOUR), 1);
+    assert_eq!(line(Duration::from_secs(30)), points.len());
+}
+
+#[test]
+fn the_scale_is_of_round_numbers_with_units() {
+    let heights = |millis: u64| {
+        let (step, count) = scale(Duration::from_millis(millis));
+        let all: Vec<_> = (0..=count).map(|n| height(step, n)).collect();
+        all.join(", ")
+    };
+    assert_eq!(heights(0), "0, 1 ms");
+    assert_eq!(heights(37), "0, 10 ms, 20 ms, 30 ms, 40 ms");
+    assert_eq!(heights(212), "0, 100 ms, 200 ms, 300 ms");
+    assert_eq!(heights(1700), "0, 500 ms, 1 s, 1.5 s, 2 s");
+    assert_eq!(heights(30_000), "0, 10 s, 20 s, 30 s");
+    assert!(scale(Duration::MAX).1 >= 1);
+}
+
+/// An incident that began so many hours ago.
+fn incident(scope: Scope, named: &[&Region], hours: u32) -> IncidentLog {
+    let facts = MonitorFacts {
+        id: MonitorId::from_bytes([1; 16]),
+        name: "api".to_owned(),
+        kind: "http".to_owned(),
+        target: String::new(),
+        labels: BTreeMap::new(),
+    };
+    let started = now() - HOUR * hours;
+    let incident = Incident::new(
+        IncidentId::from_bytes([1; 16]),
+        scope,
+        Severity::Critical,
+        Subject::Monitor(facts),
+        Reason::new(ReasonCode::HttpStatus, "503"),
+        started,
+        started,
+    );
+    let named = named.iter().map(|region| (*region).clone()).collect();
+    let mut log = IncidentLog::default();
+    log.begin(Incident { named, ..incident }, None, started);
+    log
+}
+
+fn closed(mut log: IncidentLog, after: Duration) -> Arc<Incident> {
+    let ended = log.open.as_ref().unwrap().started_at + after;
+    let closed = log.close(Resolution::Recovered, ended, Author::default(), None, ended);
+    closed.unwrap().into()
+}
+
+#[test]
+fn outages_shade_the_regions_that_they_were_in_however_short() {
+    let (quarter, regions) = (LATELY[3], regions(2));
+    let minutes = Duration::from_mins;
+    let incidents = [
+        closed(incident(Scope::Global, &[], 1000), minutes(5)),
+        closed(incident(Scope::Regional, &[&regions[1].0], 500), DAY * 2),
+        // Long over.
+        closed(incident(Scope::Global, &[], 24 * 200), minutes(60)),
+    ];
+    let html = render(quarter, &regions, &Points::new(), &incidents);
+    let shaded = paths(&html, "outage");
+    let bars: Vec<_> = shaded.iter().map(|d| d.matches('M').count()).collect();
+    assert_eq!(bars, [1, 2], "{shaded:?}");
+    assert!(
+        shaded[0].contains(&format!("h{OUTAGE_WIDTH}v{HEIGHT}")),
+        "{shaded:?}"
+    );
+    assert!(html.contains("no successful check in this time"));
+}
+
+#[test]
+fn an_outage_that_became_regional_shades_the_others_until_then() {
+    let regions = regions(2);
+    let mut log = incident(Scope::Global, &[&regions[1].0], 24 * 40);
+    let narrowed = now() - DAY * 30;
+    log.open.as_mut().unwrap().scope = Scope::Regional;
+    log.rescoped(TransitionKind::Narrowed, narrowed, None, narrowed);
+    let incidents = [closed(log, DAY * 20)];
+    let down = |n: usize| {
+        let down = down_in(&regions[n].0, &incidents, now());
+        let (from, to) = (Time::EPOCH, now());
+        down.covered(Span { from, to })
+    };
+    assert_eq!((down(0), down(1)), (DAY * 10, DAY * 20));
+}
+
+#[test]
+fn markup_in_a_name_is_text() {
+    let mut regions = regions(1);
+    regions[0].1 = "<script>alert(1)</script>\"&".to_owned();
+    let at = span(LATELY[0]).from;
+    let points = Points::from([((regions[0].0.clone(), at), summary(&[5], 0))]);
+    let html = render(LATELY[0], &regions, &points, &[]);
+    assert!(!html.contains("<script"), "{html}");
+    assert_eq!(html.matches("&#60;script&#62;").count(), 2, "{html}");
+}
+
+#[test]
+fn what_failed_is_said_with_the_point() {
+    assert_eq!(said(&summary(&[84], 0)), "84 ms, p95 84 ms");
+    assert_eq!(said(&summary(&[84], 3)), "84 ms, p95 84 ms, 3 of 4 down");
+    assert_eq!(said(&summary(&[], 3)), "all 3 down");
+    assert_eq!(said(&summary(&[], 0)), "nothing conclusive");
+}
+
+#[test]
+fn ninety_days_of_five_regions_are_below_60_kb() {
+    let (quarter, regions) = (LATELY[3], regions(5));
+    let mut points = Points::new();
+    for (day, at) in (0..).zip(span(quarter).points()) {
+        for (n, (region, _)) in (0..).zip(&regions) {
+            let took = [1100 + day * 7 % 900 + n, 2900 + day * 13 % 800];
+            points.insert((region.clone(), at), summary(&took, 0));
+        }
+    }
+    let html = render(quarter, &regions, &points, &[]);
+    assert_eq!(html.matches("<title>").count(), 90 * 5);
+    assert!(html.len() < 60_000, "{} bytes", html.len());
+}
+
+#[test]
+fn a_chart_is_kept_for_a_minute_and_no_longer() {
+    let charts = Charts::default();
+    let key = |n: u8| (MonitorId::from_bytes([n; 16]), "7d");
+    let rendered = Rendered("x".into());
+    for n in 0..100 {
+        charts.put(key(n), now(), &rendered);
+    }
+    let later = |secs| now() + Duration::from_secs(secs);
+    assert!(charts.get(key(0), later(59)).is_some());
+    assert!(charts.get(key(99), later(59)).is_none(), "there is no room");
+    assert!(charts.get(key(0), later(60)).is_none());
+    charts.put(key(99), later(60), &rendered);
+    assert!(
+        charts.get(key(99), now()).is_none(),
+        "the clock was set back"
+    );
+}

@@ -1,0 +1,266 @@
+//! Routing: which messages go where, and who would hear of a given monitor or heartbeat.
+
+use askama::Template;
+use axum::Form;
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use serde::Deserialize;
+use vigilmon_common::duration;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::notify::channel::Route;
+use vigilmon_common::notify::explain::{
+    By, Explanation, Heard, explain, explain_heartbeat, explain_warnings,
+};
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::unheard::{Watched, unheard};
+
+use super::fields::watched_names;
+use super::form_page::by;
+use super::guard::Editor;
+use super::monitor::actions::Sure;
+use super::{Frame, Pages, Wanted, no, refused, see_other};
+use crate::engine::{CommandError, Directory, Handle, Object};
+use crate::web_sessions::SignedIn;
+
+pub(super) mod form;
+
+/// Where routes are listed.
+const LIST: &str = "/alerts/routing";
+/// Names of monitors and heartbeats that are offered while one is typed.
+const OFFERED_MAX: usize = 200;
+/// Names that are listed of those that nobody hears of.
+const UNHEARD_MAX: usize = 10;
+
+/// Of what is to be said who hears of it.
+#[derive(Deserialize)]
+pub(super) struct Asked {
+    #[serde(default)]
+    of: String,
+}
+
+struct Row {
+    id: String,
+    name: String,
+    takes: Vec<String>,
+    to: String,
+    steps: Vec<String>,
+}
+
+/// Who hears of the incidents of one scope.
+struct Heading {
+    what: String,
+    heard: Vec<HeardRow>,
+    passed: Vec<(String, String)>,
+}
+
+struct HeardRow {
+    channel: String,
+    when: String,
+    why: String,
+    off: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "pages/routing.html", blocks = ["main"])]
+struct RoutingPage {
+    frame: Frame,
+    rows: Vec<Row>,
+    has_channels: bool,
+    /// Names of which nobody hears, and how many more.
+    unheard: (Vec<String>, usize),
+    of: String,
+    offered: Vec<String>,
+    /// Or that there is no such monitor.
+    explained: Option<Result<Vec<Heading>, String>>,
+}
+
+/// The routes.
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    user: SignedIn,
+    wanted: Wanted,
+    Query(asked): Query<Asked>,
+) -> Response {
+    let frame = Frame::new(&pages, &user, "alerts", "Routing");
+    let engine = &pages.site.engine;
+    let routing = engine.routing();
+    let (of, explained) = match asked.of.trim() {
+        "" => (String::new(), None),
+        of => match explained(engine, of, &routing) {
+            Ok((name, headings)) => (name, Some(Ok(headings))),
+            Err(error) => (of.to_owned(), Some(Err(error.to_string()))),
+        },
+    };
+    let mut routes: Vec<&Route> = routing.routes.values().collect();
+    routes.sort_by(|a, b| a.name.cmp(&b.name));
+    let directory = engine.directory().read();
+    let page = RoutingPage {
+        frame,
+        rows: routes
+            .into_iter()
+            .map(|route| row(route, &routing))
+            .collect(),
+        has_channels: !routing.channels.is_empty(),
+        unheard: without_audience(&directory, &routing),
+        of,
+        offered: watched_names(&directory).take(OFFERED_MAX).collect(),
+        explained,
+    };
+    drop(directory);
+    wanted.answer(&page.frame, &page, &page.as_main())
+}
+
+fn without_audience(directory: &Directory, routing: &Routing) -> (Vec<String>, usize) {
+    let monitors = directory.monitors().map(|one| Watched::from(&**one));
+    let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
+    let mut names = unheard(monitors.chain(heartbeats), routing).names;
+    let more = names.len().saturating_sub(UNHEARD_MAX);
+    names.truncate(UNHEARD_MAX);
+    (names.iter().map(ToString::to_string).collect(), more)
+}
+
+fn row(route: &Route, routing: &Routing) -> Row {
+    let labels = route
+        .labels
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"));
+    let matchers = [
+        ("", list(&route.severity)),
+        ("", labels.collect::<Vec<_>>().join(", ")),
+        ("", list(&route.monitors)),
+        ("only ", list(&route.events)),
+        ("", list(&route.scopes)),
+    ];
+    let takes = matchers.into_iter().filter(|(_, text)| !text.is_empty());
+    let step = |step: &vigilmon_common::notify::channel::Step| {
+        let to = channels(&step.to, routing);
+        format!("after {}: {to}", duration::format(step.after))
+    };
+    Row {
+        id: route.id.to_string(),
+        name: route.name.to_string(),
+        takes: takes
+            .map(|(before, text)| format!("{before}{text}"))
+            .collect(),
+        to: channels(&route.to, routing),
+        steps: route.then.iter().map(step).collect(),
+    }
+}
+
+fn list<T: ToString>(of: &[T]) -> String {
+    let words: Vec<String> = of.iter().map(ToString::to_string).collect();
+    words.join(", ")
+}
+
+fn channel(id: ChannelId, routing: &Routing) -> String {
+    let channel = routing.channels.get(&id);
+    channel.map_or_else(|| id.to_string(), |channel| channel.name.to_string())
+}
+
+fn channels(ids: &[ChannelId], routing: &Routing) -> String {
+    let names: Vec<String> = ids.iter().map(|id| channel(*id, routing)).collect();
+    names.join(", ")
+}
+
+/// Who hears of a monitor or heartbeat, which share their names.
+fn explained(
+    engine: &Handle,
+    of: &str,
+    routing: &Routing,
+) -> Result<(String, Vec<Heading>), CommandError> {
+    let (name, explanations) = match engine.heartbeat(of) {
+        Ok(heartbeat) => (
+            heartbeat.spec.name.to_string(),
+            explain_heartbeat(&heartbeat, routing),
+        ),
+        Err(_) => {
+            let monitor = engine.monitor(of)?;
+            let incidents = explain(&monitor, routing).into_iter();
+            let all = incidents.chain(explain_warnings(&monitor, routing));
+            (monitor.spec.name.to_string(), all.collect())
+        }
+    };
+    let headings = explanations.iter().map(|one| heading(one, routing));
+    Ok((name, headings.collect()))
+}
+
+fn heading(one: &Explanation, routing: &Routing) -> Heading {
+    let passed = one.passed.iter().map(|passed| {
+        let because = passed.because.iter().map(|because| because.text.clone());
+        let route = routing.routes.get(&passed.route);
+        let name = route.map_or_else(String::new, |route| route.name.to_string());
+        (name, because.collect::<Vec<_>>().join("; "))
+    });
+    Heading {
+        what: match one.warning {
+            None => format!("{} incidents, {}", one.scope, one.severity),
+            Some(word) => format!("{word}, {}", one.severity),
+        },
+        heard: one
+            .heard
+            .iter()
+            .map(|heard| heard_row(heard, routing))
+            .collect(),
+        passed: passed.collect(),
+    }
+}
+
+fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
+    let route = |id| {
+        let route = routing.routes.get(id);
+        route.map_or_else(String::new, |route| route.name.to_string())
+    };
+    let by = heard.by.iter().map(|by| match by {
+        By::Route(id) => format!("route {}", route(id)),
+        By::Step(id, number) => format!("route {}, step {number}", route(id)),
+        By::Notify => "named by itself".to_owned(),
+        By::Default => "there is no route: every channel".to_owned(),
+    });
+    let mut why = by.collect::<Vec<_>>().join(", ");
+    if !heard.events.is_empty() {
+        why.push_str(&format!("; {} only", heard.events.join(", ")));
+    }
+    let (when, unless) = match heard.after {
+        None => ("at once".to_owned(), ""),
+        Some(after) => (
+            format!("after {}", duration::format(after)),
+            "; unless acknowledged",
+        ),
+    };
+    HeardRow {
+        channel: channel(heard.channel, routing),
+        when,
+        why: why + unless,
+        off: routing
+            .channels
+            .get(&heard.channel)
+            .and_then(|channel| channel.disabled.clone()),
+    }
+}
+
+fn find(engine: &Handle, reference: &str) -> Result<Route, CommandError> {
+    let found = engine.directory().read().route(reference).cloned();
+    found.ok_or_else(|| CommandError::NotFound {
+        object: Object::Route,
+        reference: reference.chars().take(100).collect(),
+    })
+}
+
+/// Removes a route.
+pub(super) async fn remove(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    Path(reference): Path<String>,
+    Form(given): Form<Sure>,
+) -> Response {
+    if !given.is_given() {
+        let text = "Tick the box to remove a route.";
+        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "");
+    }
+    let engine = &pages.site.engine;
+    match engine.remove_route(by(&user), &reference).await {
+        Ok(()) => see_other(LIST),
+        Err(error) => no(&error),
+    }
+}

@@ -1,0 +1,101 @@
+//! Status pages as editors see them: which there are and how each stands. Their readers see them at `/status/SLUG`,
+//! without signing in.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::State;
+use axum::response::Response;
+use vigilmon_common::status_page::{PublicStatus, StatusPage, open_notice};
+
+use super::{Frame, Pages, Wanted};
+use crate::engine::PublicPage;
+use crate::http::Site;
+use crate::web_sessions::SignedIn;
+
+pub(super) mod form;
+pub(super) mod one;
+
+/// Where they are listed.
+const LIST: &str = "/publish/pages";
+
+/// A status page in the list, and on its own page.
+struct Row {
+    path: String,
+    title: String,
+    /// Where its readers find it.
+    url: String,
+    status: &'static str,
+    has_open_notice: bool,
+    /// How much it shows, and how much of that is down.
+    entries: String,
+}
+
+impl Row {
+    fn of(site: &Site, one: &PublicPage) -> Self {
+        let page = &one.page;
+        let standing = site.engine.standing(&page.watched());
+        let statuses: Vec<_> = standing.iter().flatten().map(|one| one.status).collect();
+        let has_open_notice = open_notice(&one.posts).is_some();
+        Self {
+            path: path(page),
+            title: page.title.clone(),
+            url: page.url(site.public_url.as_str()),
+            status: PublicStatus::of_all(&statuses, has_open_notice).as_str(),
+            has_open_notice,
+            entries: entries(&statuses),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/status_pages.html", blocks = ["main"])]
+struct StatusPagesPage {
+    frame: Frame,
+    rows: Vec<Row>,
+}
+
+/// The list.
+pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wanted) -> Response {
+    let frame = Frame::new(&pages, &user, "status-pages", "Status pages");
+    let all: Vec<Arc<PublicPage>> = {
+        let directory = pages.site.engine.directory().read();
+        directory.status_pages().values().cloned().collect()
+    };
+    let mut rows: Vec<Row> = all.iter().map(|one| Row::of(&pages.site, one)).collect();
+    rows.sort_by(|a, b| a.title.cmp(&b.title));
+    let page = StatusPagesPage { frame, rows };
+    wanted.answer(&page.frame, &page, &page.as_main())
+}
+
+/// `12 entries, 1 down`.
+fn entries(statuses: &[PublicStatus]) -> String {
+    let down = statuses.iter().filter(|one| **one == PublicStatus::Down);
+    let mut text = match statuses.len() {
+        1 => "1 entry".to_owned(),
+        count => format!("{count} entries"),
+    };
+    match down.count() {
+        0 => {}
+        count => text.push_str(&format!(", {count} down")),
+    }
+    text
+}
+
+/// The address at which a page is managed.
+fn path(page: &StatusPage) -> String {
+    format!("{LIST}/{}", page.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PublicStatus::{Degraded, Down, Up};
+    use super::entries;
+
+    #[test]
+    fn a_list_says_how_much_a_page_shows_and_how_much_is_down() {
+        assert_eq!(entries(&[]), "0 entries");
+        assert_eq!(entries(&[Up]), "1 entry");
+        assert_eq!(entries(&[Up, Degraded, Down]), "3 entries, 1 down");
+    }
+}

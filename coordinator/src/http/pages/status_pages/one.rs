@@ -1,0 +1,283 @@
+//! A status page as editors see it: its URL to be shared, what is on it, and what its readers are told.
+
+use askama::Template;
+use axum::Form;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use url::Url;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{
+    PageEntry, Post, PostStatus, StatusPage, Text, open_notice, parts,
+};
+
+use super::{LIST, Row, path};
+use crate::engine::{CommandError, PublicPage, Standing};
+use crate::http::Site;
+use crate::http::pages::fields::in_words;
+use crate::http::pages::form_page::{by, of_fields};
+use crate::http::pages::format::When;
+use crate::http::pages::guard::Editor;
+use crate::http::pages::incident::subject_path;
+use crate::http::pages::monitor::actions::Sure;
+use crate::http::pages::{Frame, Pages, Wanted, no, refused, see_other};
+use crate::web_sessions::SignedIn;
+
+/// A monitor or heartbeat on the page.
+struct Entry {
+    group: String,
+    /// What the public calls it.
+    name: String,
+    /// What it is called here, where that is another name.
+    inner: Option<String>,
+    path: String,
+    status: &'static str,
+    since: Option<When>,
+}
+
+/// How a documentation names the page.
+struct Snippet {
+    tool: &'static str,
+    title: &'static str,
+    text: String,
+}
+
+/// What readers were told.
+struct Told {
+    number: u64,
+    at: When,
+    status: &'static str,
+    text: String,
+}
+
+impl Told {
+    fn of(post: &Post) -> Self {
+        Self {
+            number: post.number,
+            at: When::at(post.at),
+            status: post.status.as_str(),
+            text: post.text.clone(),
+        }
+    }
+
+    fn parts(&self) -> Vec<Text<'_>> {
+        parts(&self.text)
+    }
+}
+
+/// A post as it is written, and what is wrong with it.
+#[derive(Default, Deserialize)]
+pub(crate) struct Written {
+    #[serde(default)]
+    status: String,
+    #[serde(default)]
+    text: String,
+    #[serde(skip)]
+    problems: Problems,
+}
+
+impl Written {
+    /// What is wrong with a field.
+    fn wrong(&self, field: &str) -> String {
+        let all = self.problems.as_slice().iter();
+        let own = all.filter(|one| one.field == field).map(in_words);
+        own.collect::<Vec<_>>().join("\n")
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/status_page.html", blocks = ["main"])]
+struct OnePage {
+    frame: Frame,
+    row: Row,
+    snippets: Vec<Snippet>,
+    entries: Vec<Entry>,
+    written: Written,
+    /// The newest first.
+    posts: Vec<Told>,
+}
+
+/// Its page, by name or id.
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    user: SignedIn,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+) -> Response {
+    let frame = Frame::new(&pages, &user, "status-pages", "Status page");
+    match pages.site.engine.status_page(&reference) {
+        Ok(one) => {
+            let page = OnePage::of(frame, &pages.site, &one, Written::default());
+            wanted.answer(&page.frame, &page, &page.as_main())
+        }
+        Err(error) => no(&error),
+    }
+}
+
+impl OnePage {
+    fn of(frame: Frame, site: &Site, one: &PublicPage, mut written: Written) -> Self {
+        if written.status.is_empty() {
+            // How far the matter was, or the beginning of another one.
+            let last = open_notice(&one.posts).and_then(<[Post]>::last);
+            let status = last.map_or(PostStatus::Investigating, |post| post.status);
+            status.as_str().clone_into(&mut written.status);
+        }
+        let row = Row::of(site, one);
+        Self {
+            frame,
+            snippets: snippets(&row.url, &one.page),
+            row,
+            entries: entries(site, one),
+            written,
+            posts: one.posts.iter().rev().map(Told::of).collect(),
+        }
+    }
+}
+
+fn snippets(url: &str, page: &StatusPage) -> Vec<Snippet> {
+    let badge = page
+        .entries
+        .first()
+        .and_then(|entry| badge(url, &entry.name));
+    let openapi = Snippet {
+        tool: "OpenAPI",
+        title: "A field of the description, beside info and paths",
+        text: format!("externalDocs:\n  description: Status\n  url: {url}\n"),
+    };
+    let (title, text) = match badge {
+        Some(badge) => (
+            "A badge that shows how the first entry stands",
+            format!("[![Status]({badge})]({url})\n"),
+        ),
+        None => ("A link", format!("[Status]({url})\n")),
+    };
+    let markdown = Snippet {
+        tool: "Markdown",
+        title,
+        text,
+    };
+    vec![openapi, markdown]
+}
+
+/// The URL of an entry's badge, below that of its page.
+fn badge(page: &str, entry: &str) -> Option<String> {
+    let mut url = Url::parse(page).ok()?;
+    let file = format!("{entry}.svg");
+    let mut path = url.path_segments_mut().ok()?;
+    path.pop_if_empty().extend(["badge", &file]);
+    drop(path);
+    // Both would end a link of Markdown.
+    Some(String::from(url).replace('(', "%28").replace(')', "%29"))
+}
+
+fn entries(site: &Site, one: &PublicPage) -> Vec<Entry> {
+    let entries = &one.page.entries;
+    let standing = site.engine.standing(&one.page.watched());
+    let directory = site.engine.directory().read();
+    let entry = |(entry, standing): (&PageEntry, Option<Standing>)| {
+        let id = entry.watched;
+        let name = directory.watched_name(id)?;
+        Some(Entry {
+            group: entry.group.clone(),
+            name: entry.name.clone(),
+            inner: Some(name.to_string()).filter(|name| *name != entry.name),
+            path: subject_path(id, &directory)?,
+            status: standing.map_or("unknown", |one| one.status.as_str()),
+            since: standing.map(|one| When::ago(one.since)),
+        })
+    };
+    entries.iter().zip(standing).filter_map(entry).collect()
+}
+
+/// Tells the readers of a page something.
+pub(crate) async fn post(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    wanted: Wanted,
+    Path(reference): Path<String>,
+    Form(written): Form<Written>,
+) -> Response {
+    let engine = &pages.site.engine;
+    let one = match engine.status_page(&reference) {
+        Ok(one) => one,
+        Err(error) => return no(&error),
+    };
+    let mut known = PostStatus::ALL.into_iter();
+    let status = known.find(|status| status.as_str() == written.status);
+    let posted = match status {
+        Some(status) => {
+            let (id, text) = (one.page.id.to_string(), written.text.clone());
+            engine.post(by(&user), &id, status, text).await.map(drop)
+        }
+        None => {
+            let mut problems = Problems::none();
+            let message = format!("`{}` does not say how far it is", written.status);
+            problems.add("status", message, "choose one of those offered");
+            Err(CommandError::Invalid(problems))
+        }
+    };
+    let problems = match posted.map_err(of_fields) {
+        Ok(()) => return see_other(&format!("{}#posts", path(&one.page))),
+        Err(Ok(problems)) => problems,
+        Err(Err(error)) => return no(&error),
+    };
+    let frame = Frame::new(&pages, &user, "status-pages", "Status page");
+    let written = Written {
+        problems,
+        ..written
+    };
+    let page = OnePage::of(frame, &pages.site, &one, written);
+    let page = wanted.answer(&page.frame, &page, &page.as_main());
+    (StatusCode::UNPROCESSABLE_ENTITY, page).into_response()
+}
+
+/// Takes back a post.
+pub(crate) async fn take_back(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    Path((reference, number)): Path<(String, u64)>,
+) -> Response {
+    let engine = &pages.site.engine;
+    match engine.remove_post(by(&user), &reference, number).await {
+        Ok(()) => see_other(&format!("{LIST}/{reference}#posts")),
+        Err(error) => no(&error),
+    }
+}
+
+/// Removes a page.
+pub(crate) async fn remove(
+    State(pages): State<Pages>,
+    Editor(user): Editor,
+    Path(reference): Path<String>,
+    Form(given): Form<Sure>,
+) -> Response {
+    if !given.is_given() {
+        let text = "Tick the box to remove a status page.";
+        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "");
+    }
+    let engine = &pages.site.engine;
+    let removed = engine.remove_status_page(by(&user), &reference, None);
+    match removed.await {
+        Ok(()) => see_other(LIST),
+        Err(error) => no(&error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::badge;
+
+    #[test]
+    fn a_badge_is_found_below_its_page_whatever_the_entry_is_called() {
+        let below = |page, entry| badge(page, entry).unwrap();
+        assert_eq!(
+            below("https://example.org/ops/status/acme", "Public API (v2)?"),
+            "https://example.org/ops/status/acme/badge/Public%20API%20%28v2%29%3F.svg"
+        );
+        assert_eq!(
+            below("https://status.example.com/", "100%"),
+            "https://status.example.com/badge/100%25.svg"
+        );
+    }
+}

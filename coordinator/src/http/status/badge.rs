@@ -1,0 +1,50 @@
+//! A badge: a small picture for pages elsewhere that says how one entry stands.
+
+use askama::Template;
+use unicode_width::UnicodeWidthStr;
+use vigilmon_common::uptime::Percent;
+
+use super::document::Document;
+use super::page::colour;
+use super::texts::Texts;
+use super::view::Entry;
+
+/// Room on both sides of a text.
+const MARGIN: usize = 6;
+/// How wide a column of text is, in tenths of a pixel; the picture stretches its text to what comes of it.
+const COLUMN: usize = 68;
+
+#[derive(Template)]
+#[template(path = "status/badge.svg", escape = "html")]
+struct Badge<'a> {
+    label: &'a str,
+    said: &'a str,
+    colour: &'static str,
+    left: usize,
+    right: usize,
+    width: usize,
+}
+
+/// How an entry stands, or its uptime where that is asked for.
+pub(super) fn badge(
+    entry: &Entry,
+    texts: &'static Texts,
+    uptime: Option<Option<Percent>>,
+) -> Option<Document> {
+    let said = match uptime {
+        Some(Some(share)) => texts.percent(share),
+        Some(None) => texts.no_data.clone(),
+        None => texts.status(entry.standing.status).to_owned(),
+    };
+    let width = |text: &str| (text.width() * COLUMN).div_ceil(10) + 2 * MARGIN;
+    let (left, right) = (width(&entry.name), width(&said));
+    let badge = Badge {
+        label: &entry.name,
+        said: &said,
+        colour: colour(entry.standing.status),
+        left,
+        right,
+        width: left + right,
+    };
+    Some(Document::new("image/svg+xml", badge.render().ok()?))
+}

@@ -1,0 +1,122 @@
+//! A document that is served from memory: as it is and compressed, with a tag that changes when it does.
+
+use std::io::Write;
+
+use axum::http::header::{
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY,
+};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+
+use crate::http::entity_tag;
+
+/// Proxies and browsers may show it for so long without asking: readers in a crowd share one answer, and
+/// nobody sees an old one for long.
+pub(super) const CACHING: HeaderValue = HeaderValue::from_static("public, max-age=2");
+
+pub(super) struct Document {
+    kind: &'static str,
+    text: Bytes,
+    packed: Bytes,
+    tag: HeaderValue,
+    /// Headers of its own.
+    pub(super) headers: HeaderMap,
+}
+
+impl Document {
+    pub(super) fn new(kind: &'static str, text: String) -> Self {
+        // Weak: the same whether or not it is compressed.
+        let tag = format!("W/{}", entity_tag(&text));
+        let mut packed = GzEncoder::new(Vec::new(), Compression::default());
+        let packed = packed
+            .write_all(text.as_bytes())
+            .and_then(|()| packed.finish());
+        Self {
+            kind,
+            packed: packed.unwrap_or_default().into(),
+            text: text.into(),
+            tag: HeaderValue::from_str(&tag).expect("it has hexadecimal digits only"),
+            headers: HeaderMap::new(),
+        }
+    }
+
+    pub(super) fn answer(&self, asked: &HeaderMap) -> Response {
+        let known = asked.get_all(IF_NONE_MATCH).iter();
+        let mut known = known
+            .filter_map(|tags| tags.to_str().ok())
+            .flat_map(|tags| tags.split(','));
+        let opaque = |tag: &str| tag.trim().trim_start_matches("W/").to_owned();
+        let own = opaque(self.tag.to_str().unwrap_or_default());
+        let mut response = match known.any(|tag| opaque(tag) == own) {
+            true => StatusCode::NOT_MODIFIED.into_response(),
+            false => self.whole(takes_gzip(asked)),
+        };
+        let headers = response.headers_mut();
+        headers.insert(ETAG, self.tag.clone());
+        headers.insert(CACHE_CONTROL, CACHING);
+        headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
+        headers.extend(self.headers.clone());
+        response
+    }
+
+    fn whole(&self, packed: bool) -> Response {
+        let kind = [(CONTENT_TYPE, self.kind)];
+        match packed && !self.packed.is_empty() {
+            true => (kind, [(CONTENT_ENCODING, "gzip")], self.packed.clone()).into_response(),
+            false => (kind, self.text.clone()).into_response(),
+        }
+    }
+}
+
+fn takes_gzip(asked: &HeaderMap) -> bool {
+    let given = asked.get_all(ACCEPT_ENCODING).iter();
+    let mut codings = given
+        .filter_map(|codings| codings.to_str().ok())
+        .flat_map(|codings| codings.split(','));
+    codings.any(|coding| {
+        let (name, weight) = coding.split_once(';').unwrap_or((coding, "q=1"));
+        let weight = weight.trim().trim_start_matches("q=").parse::<f32>();
+        name.trim().eq_ignore_ascii_case("gzip") && weight.is_ok_and(|weight| weight > 0.0)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn asked(name: axum::http::HeaderName, value: &str) -> HeaderMap {
+        HeaderMap::from_iter([(name, value.parse().unwrap())])
+    }
+
+    #[test]
+    fn who_takes_gzip_gets_it() {
+        let document = Document::new("text/plain", "a".repeat(1000));
+        for (given, packed) in [
+            ("gzip, deflate, br", true),
+            ("br;q=1.0, GZIP;q=0.5", true),
+            ("gzip;q=0", false),
+            ("identity", false),
+        ] {
+            let answer = document.answer(&asked(ACCEPT_ENCODING, given));
+            let is_packed = answer.headers().contains_key(CONTENT_ENCODING);
+            assert_eq!(is_packed, packed, "{given}");
+        }
+    }
+
+    #[test]
+    fn who_has_it_is_told_so() {
+        let document = Document::new("text/plain", "a".to_owned());
+        let tag = document.tag.to_str().unwrap();
+        let plain = tag.trim_start_matches("W/");
+        for known in [tag, plain, &format!("\"x\", {tag}")] {
+            let answer = document.answer(&asked(IF_NONE_MATCH, known));
+            assert_eq!(answer.status(), StatusCode::NOT_MODIFIED, "{known}");
+            assert_eq!(answer.headers()[CACHE_CONTROL], CACHING);
+        }
+        let answer = document.answer(&asked(IF_NONE_MATCH, "\"x\""));
+        assert_eq!(answer.status(), StatusCode::OK);
+    }
+}

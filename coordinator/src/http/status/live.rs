@@ -1,0 +1,71 @@
+//! `…/live`: tells an open page that something on it changed; it then asks for the page anew.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::header::RETRY_AFTER;
+use axum::http::{StatusCode, Uri};
+use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::response::{IntoResponse, Response};
+use tokio::sync::{OwnedSemaphorePermit, watch};
+
+use super::{PublicPages, parameter};
+use crate::engine::PublicPage;
+use crate::http::UNBUFFERED;
+
+/// Changes that come together are told together.
+const QUIET: Duration = Duration::from_millis(200);
+/// After so many seconds a page that found no place asks by itself.
+const AGAIN_AFTER: &str = "30";
+
+struct Reader {
+    pages: PublicPages,
+    /// Its id, which stays when the page is renamed.
+    page: String,
+    /// The mark of what it shows.
+    known: String,
+    changes: watch::Receiver<u64>,
+    _place: OwnedSemaphorePermit,
+}
+
+/// The stream of one reader.
+pub(super) fn stream(pages: &PublicPages, one: &Arc<PublicPage>, uri: &Uri) -> Response {
+    let Ok(place) = Arc::clone(&pages.0.streams).try_acquire_owned() else {
+        let again = [(RETRY_AFTER, AGAIN_AFTER)];
+        return (StatusCode::SERVICE_UNAVAILABLE, again).into_response();
+    };
+    let reader = Reader {
+        known: parameter(uri, "since").unwrap_or_default(),
+        page: one.page.id.to_string(),
+        changes: pages.0.engine.changes(),
+        pages: pages.clone(),
+        _place: place,
+    };
+    let events = futures_util::stream::unfold(reader, next);
+    let events = Sse::new(events).keep_alive(KeepAlive::default());
+    (UNBUFFERED, events).into_response()
+}
+
+async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)> {
+    let stop = reader.pages.0.stop.clone();
+    stop.run_until_cancelled_owned(async move {
+        loop {
+            reader.changes.mark_unchanged();
+            let one = reader.pages.0.engine.status_page(&reader.page);
+            // That a page is gone is news too: who asks for it hears so.
+            let mark = one.map(|one| reader.pages.current(&one).mark.clone());
+            let mark = mark.unwrap_or_else(|_| "gone".to_owned());
+            if mark != reader.known {
+                reader.known.clone_from(&mark);
+                let event = Event::default().event("changed").data(mark);
+                return Some((Ok(event), reader));
+            }
+            // An error says that the engine stops: then the stream ends by its token.
+            reader.changes.changed().await.ok()?;
+            tokio::time::sleep(QUIET).await;
+        }
+    })
+    .await
+    .flatten()
+}

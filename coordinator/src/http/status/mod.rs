@@ -1,0 +1,327 @@
+//! Public status pages, and what machines read beside them: for everybody, without sign-in, cookies or
+//! scripts that they would need.
+//!
+//! | path                                | what                                             |
+//! |-------------------------------------|--------------------------------------------------|
+//! | `/status/SLUG`                      | the page                                         |
+//! | `…/summary.json`, `…/feed.atom`     | the same for machines                            |
+//! | `…/badge/PUBLIC NAME.svg`           | how an entry stands; `?uptime=30d`: its uptime   |
+//! | `…/logo`                            | its picture                                      |
+//! | `…/live`                            | tells an open page that it changed               |
+//!
+//! A page with a host name of its own is the same at `/` there, and nothing else is.
+//!
+//! A page is rendered when something on it changed, at most a minute late for what time alone changes, and
+//! served from memory: an outage brings everybody at once. The engine's counter of changes grows with each
+//! group of results, so it only says when to look again ([`PublicPages::current`]).
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Path, Request, State};
+use axum::http::header::{
+    ACCESS_CONTROL_ALLOW_ORIGIN, ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE,
+    LOCATION, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use percent_encoding::percent_decode_str;
+use tokio::sync::{Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::duration;
+use vigilmon_common::id::StatusPageId;
+use vigilmon_common::name::composed;
+use vigilmon_common::uptime::DAY;
+use vigilmon_runtime::random;
+
+use self::document::Document;
+use self::page::not_found;
+use self::texts::Texts;
+use self::view::{DAYS, View};
+use super::{Hosts, alive, host_of, named_host};
+use crate::engine::{Handle, PublicPage, Standing};
+
+mod badge;
+mod document;
+mod feed;
+mod live;
+mod page;
+mod texts;
+mod view;
+
+/// What paths of pages begin with, save at hosts of their own.
+pub(super) const BELOW: &str = "/status/";
+/// What time alone changes, such as the uptime of a day, is shown at most so late.
+const FRESH: Duration = Duration::from_secs(60);
+/// Readers of all pages that are told of changes at once; further ones ask by themselves.
+const STREAMS_MAX: usize = 256;
+const CROSS_ORIGIN: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+
+/// The status pages; cheap to clone.
+#[derive(Clone)]
+pub struct PublicPages(Arc<Inner>);
+
+struct Inner {
+    engine: Handle,
+    public_url: String,
+    /// Those of the dashboard.
+    hosts: Arc<Hosts>,
+    changes: watch::Receiver<u64>,
+    rendered: Mutex<HashMap<StatusPageId, Arc<Rendered>>>,
+    /// Tells marks of this run of the process from those of others.
+    boot: u64,
+    marks: AtomicU64,
+    streams: Arc<Semaphore>,
+    stop: CancellationToken,
+}
+
+/// A page as it was when something on it changed last.
+struct Rendered {
+    one: Arc<PublicPage>,
+    standing: Vec<Option<Standing>>,
+    mark: String,
+    view: View,
+    /// When it was made, by the monotonic clock.
+    at: Duration,
+    /// The engine's counter when it was last found to be as it is.
+    seen: AtomicU64,
+    /// Below the path of the dashboard, and at a host of its own.
+    html: [OnceLock<Option<Document>>; 2],
+    summary: OnceLock<Option<Document>>,
+    feed: OnceLock<Option<Document>>,
+}
+
+/// Where a page is seen.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Place {
+    /// At `/status/SLUG`.
+    Below,
+    /// At `/` of a host of its own.
+    OwnHost,
+}
+
+impl PublicPages {
+    /// The pages of an engine, which people reach below this URL.
+    #[must_use]
+    pub fn new(
+        engine: Handle,
+        public_url: &str,
+        hosts: Arc<Hosts>,
+        stop: CancellationToken,
+    ) -> Self {
+        Self(Arc::new(Inner {
+            changes: engine.changes(),
+            engine,
+            public_url: public_url.to_owned(),
+            hosts,
+            rendered: Mutex::default(),
+            boot: random::number(),
+            marks: AtomicU64::new(0),
+            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+            stop,
+        }))
+    }
+
+    /// Answers a request to the host name of a page, whatever it asks for; `None` to another host.
+    pub(super) fn at_own_host<B>(&self, request: &Request<B>) -> Option<Response> {
+        let host = named_host(request)?;
+        let one = {
+            let directory = self.0.engine.directory().read();
+            Arc::clone(directory.status_page_of_host(host_of(host))?)
+        };
+        // The public URL may have changed since the page was saved: nobody is locked out for that.
+        if self.0.hosts.allow(host) {
+            return None;
+        }
+        Some(match request.uri().path().trim_start_matches('/') {
+            "health/live" => alive().into_response(),
+            path => self.answer(&one, Place::OwnHost, path, request),
+        })
+    }
+
+    /// The page as it stands now.
+    fn current(&self, one: &Arc<PublicPage>) -> Arc<Rendered> {
+        let inner = &self.0;
+        let change = *inner.changes.borrow();
+        let now = inner.engine.clock().monotonic();
+        let id = one.page.id;
+        let mut all = inner
+            .rendered
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, one));
+        let is_fresh = |last: &&Arc<Rendered>| now.saturating_sub(last.at) < FRESH;
+        if let Some(last) = last.filter(is_fresh)
+            && last.seen.load(Ordering::Relaxed) == change
+        {
+            return Arc::clone(last);
+        }
+        let standing = inner.engine.standing(&one.page.watched());
+        let last = last.filter(|last| last.standing == standing);
+        if let Some(last) = last.filter(is_fresh) {
+            last.seen.store(change, Ordering::Relaxed);
+            return Arc::clone(last);
+        }
+        let mark = match last {
+            Some(last) => last.mark.clone(),
+            None => {
+                let number = inner.marks.fetch_add(1, Ordering::Relaxed);
+                format!("{:x}-{number}", inner.boot)
+            }
+        };
+        let rendered = Arc::new(Rendered {
+            view: View::of(one, &standing, &inner.engine),
+            one: Arc::clone(one),
+            standing,
+            mark,
+            at: now,
+            seen: AtomicU64::new(change),
+            html: [OnceLock::new(), OnceLock::new()],
+            summary: OnceLock::new(),
+            feed: OnceLock::new(),
+        });
+        let directory = inner.engine.directory().read();
+        all.retain(|id, _| directory.status_pages().contains_key(id));
+        all.insert(id, Arc::clone(&rendered));
+        rendered
+    }
+
+    fn answer<B>(
+        &self,
+        one: &Arc<PublicPage>,
+        place: Place,
+        path: &str,
+        request: &Request<B>,
+    ) -> Response {
+        if !matches!(*request.method(), Method::GET | Method::HEAD) {
+            let allowed = [(ALLOW, "GET, HEAD")];
+            return (StatusCode::METHOD_NOT_ALLOWED, allowed).into_response();
+        }
+        let asked = request.headers();
+        let now = || self.current(one);
+        let open_to_all = |document: Option<&Document>| {
+            let mut response = document.map(|document| document.answer(asked))?;
+            let headers = response.headers_mut();
+            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+            headers.insert(CROSS_ORIGIN, HeaderValue::from_static("cross-origin"));
+            Some(response)
+        };
+        let found = match path {
+            "" => now().html(place).map(|page| page.answer(asked)),
+            "summary.json" => open_to_all(now().summary()),
+            "feed.atom" => open_to_all(now().feed(&self.0.public_url)),
+            "logo" => logo(one),
+            "live" => return live::stream(self, one, request.uri()),
+            _ => {
+                let badge = path.strip_prefix("badge/");
+                let badge = badge.and_then(|name| name.strip_suffix(".svg"));
+                badge.and_then(|name| open_to_all(now().badge(name, request.uri()).as_ref()))
+            }
+        };
+        found.unwrap_or_else(|| {
+            let up = "../".repeat(path.matches('/').count());
+            let back = match place {
+                Place::Below => format!("{up}../{}", one.page.slug),
+                Place::OwnHost => format!("{up}./"),
+            };
+            not_found(Some((&one.page, &back)))
+        })
+    }
+}
+
+impl Rendered {
+    fn html(&self, place: Place) -> Option<&Document> {
+        let below = match place {
+            Place::Below => format!("{}/", self.one.page.slug),
+            Place::OwnHost => String::new(),
+        };
+        let render = || page::page(&self.one, &self.view, &below, &self.mark);
+        self.html[place as usize].get_or_init(render).as_ref()
+    }
+
+    fn summary(&self) -> Option<&Document> {
+        let render = || feed::summary(&self.one, &self.view);
+        self.summary.get_or_init(render).as_ref()
+    }
+
+    fn feed(&self, public_url: &str) -> Option<&Document> {
+        let render = || feed::feed(&self.one, &self.view, &self.one.page.url(public_url));
+        self.feed.get_or_init(render).as_ref()
+    }
+
+    /// The badge of an entry, by its name in a URL.
+    fn badge(&self, name: &str, uri: &Uri) -> Option<Document> {
+        let name = percent_decode_str(name).decode_utf8().ok()?;
+        let name = composed(name.trim());
+        let entry = self.view.entries.iter().find(|entry| entry.name == name)?;
+        let uptime = match parameter(uri, "uptime") {
+            None => None,
+            Some(span) => {
+                let span = duration::parse(&span).ok();
+                let span = span.filter(|span| (DAY..=DAY * DAYS).contains(span))?;
+                let days = span.as_secs().div_ceil(DAY.as_secs());
+                Some(entry.daily.uptime(usize::try_from(days).ok()?))
+            }
+        };
+        badge::badge(entry, Texts::of(self.one.page.language), uptime)
+    }
+}
+
+/// A parameter of the query of a URL.
+fn parameter(uri: &Uri, name: &str) -> Option<String> {
+    let query = uri.query().unwrap_or_default().as_bytes();
+    let mut query = url::form_urlencoded::parse(query);
+    let found = query.find(|(key, _)| key == name);
+    found.map(|(_, value)| value.into_owned())
+}
+
+/// All status pages below the dashboard's path.
+pub(super) fn router(pages: PublicPages) -> Router {
+    Router::new()
+        .route("/status/{slug}", any(serve))
+        .route("/status/{slug}/{*path}", any(serve))
+        .route("/status/{slug}/", any(without_slash))
+        .with_state(pages)
+}
+
+async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
+    let path = request.uri().path().trim_start_matches(BELOW);
+    let (slug, path) = path.split_once('/').unwrap_or((path, ""));
+    let found = pages.0.engine.directory().read().status_page(slug).cloned();
+    match found {
+        Some(one) => pages.answer(&one, Place::Below, path, &request),
+        None => not_found(None),
+    }
+}
+
+/// Relative, so that it holds below every base.
+async fn without_slash(Path(slug): Path<String>) -> Response {
+    let to = HeaderValue::from_str(&format!("../{slug}"));
+    match to {
+        Ok(to) => (StatusCode::PERMANENT_REDIRECT, [(LOCATION, to)]).into_response(),
+        Err(_) => not_found(None),
+    }
+}
+
+/// The picture of a page. Opened by itself it can do nothing either.
+fn logo(one: &PublicPage) -> Option<Response> {
+    let logo = one.page.logo.as_ref()?;
+    let headers = [
+        (CONTENT_TYPE, logo.kind.media_type()),
+        (CACHE_CONTROL, "public, max-age=60"),
+        (
+            CONTENT_SECURITY_POLICY,
+            "default-src 'none'; style-src 'unsafe-inline'; sandbox",
+        ),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    let bytes = bytes::Bytes::copy_from_slice(&logo.bytes);
+    Some((headers, bytes).into_response())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,403 @@
+//! The page itself: one document with its style and script in it, so that a crowd of readers asks once each.
+
+use std::sync::LazyLock;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{Html, IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use sha2::{Digest, Sha256};
+use vigilmon_common::status_page::{
+    Post, PublicStatus, StatusPage, Text, notices, open_notice, parts,
+};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Outage, Uptime};
+
+use super::document::{CACHING, Document};
+use super::texts::Texts;
+use super::view::{DAYS, Entry, View};
+use crate::engine::PublicPage;
+
+/// Outages of an entry that are listed; the bar shows them all.
+const OUTAGES_MAX: usize = 5;
+/// Entries that are named below the headline.
+const NAMED_MAX: usize = 8;
+/// Notices that are over and still shown; the feed has them all.
+const PAST_MAX: usize = 10;
+/// A day of the bar is so wide, with the space behind it; the style has the same.
+const DAY_WIDTH: usize = 8;
+const SPACE: usize = 2;
+const HEIGHT: f64 = 34.0;
+/// Seen however short the outage was.
+const OUTAGE_MIN: f64 = 3.0;
+
+const STYLE: &str = include_str!("../../../assets/status/page.css");
+static SCRIPT: LazyLock<String> = LazyLock::new(|| {
+    let morph = include_str!("../../../assets/morph.js").replace("export ", "");
+    format!(
+        "{morph}\n{}",
+        include_str!("../../../assets/status/page.js")
+    )
+});
+
+#[derive(Template)]
+#[template(path = "status/page.html")]
+struct Page<'a> {
+    lang: &'static str,
+    texts: &'static Texts,
+    title: &'a str,
+    headline: &'a str,
+    status: &'static str,
+    /// What is wrong, by name.
+    which: String,
+    icon: String,
+    /// What stands before the paths of what belongs to the page.
+    below: &'a str,
+    mark: &'a str,
+    style: &'a str,
+    script: &'static str,
+    has_logo: bool,
+    has_accent: bool,
+    notice: Option<Vec<PostShown<'a>>>,
+    groups: Vec<Group<'a>>,
+    past: Vec<Vec<PostShown<'a>>>,
+    width: usize,
+    bar: String,
+    days_ago: String,
+    now: String,
+    now_text: String,
+}
+
+struct Group<'a> {
+    name: &'a str,
+    entries: Vec<EntryShown<'a>>,
+}
+
+struct EntryShown<'a> {
+    name: &'a str,
+    status: &'static str,
+    said: &'a str,
+    uptime: String,
+    bar: Bar,
+    heading: String,
+    outages: Vec<OutageShown>,
+    more: String,
+}
+
+struct OutageShown {
+    from: String,
+    from_text: String,
+    length: String,
+}
+
+#[derive(Template)]
+#[template(path = "status/post.html")]
+struct PostShown<'a> {
+    status: &'static str,
+    at: String,
+    at_text: String,
+    parts: Vec<Text<'a>>,
+}
+
+/// Made of a template, which escapes what users wrote.
+impl HtmlSafe for PostShown<'_> {}
+
+#[derive(Template)]
+#[template(path = "status/not_found.html")]
+struct NotFound<'a> {
+    lang: &'static str,
+    texts: &'static Texts,
+    style: &'static str,
+    back: Option<&'a str>,
+}
+
+/// The days of an entry as the paths of shapes; days that are alike are one shape.
+#[derive(Debug, Default, Eq, PartialEq)]
+struct Bar {
+    /// Days of which something is known.
+    known: String,
+    /// Days of which nothing is.
+    unknown: String,
+    /// What of the known days was not observed.
+    gaps: String,
+    /// What of them it was down.
+    down: String,
+}
+
+/// The page as it stands.
+pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Option<Document> {
+    let page = &one.page;
+    let texts = Texts::of(page.language);
+    let open = open_notice(&one.posts);
+    let last_word = open.and_then(<[Post]>::last).map(|post| post.status);
+    let over = notices(&one.posts)
+        .into_iter()
+        .skip(usize::from(open.is_some()));
+    let style = style(page);
+    let text = Page {
+        lang: page.language.as_str(),
+        texts,
+        title: &page.title,
+        headline: texts.headline(view.measured, last_word),
+        status: view.status.as_str(),
+        which: which(view),
+        icon: icon(view.status),
+        below,
+        mark,
+        style: &style,
+        script: &SCRIPT,
+        has_logo: page.logo.is_some(),
+        has_accent: page.accent.is_some(),
+        notice: open.map(|notice| notice_shown(notice, texts)),
+        groups: groups(view, texts),
+        past: over
+            .take(PAST_MAX)
+            .map(|notice| notice_shown(notice, texts))
+            .collect(),
+        width: DAYS as usize * DAY_WIDTH - SPACE,
+        bar: texts.bar(DAYS),
+        days_ago: texts.days_ago(DAYS),
+        now: view.now.to_rfc3339(),
+        now_text: utc(view.now),
+    };
+    let mut document = Document::new("text/html; charset=utf-8", text.render().ok()?);
+    let policy = format!(
+        "default-src 'none'; style-src {}; script-src {}; img-src 'self' data:; connect-src 'self'; \
+         base-uri 'none'; form-action 'none'",
+        hash(&style),
+        hash(&SCRIPT)
+    );
+    let headers = &mut document.headers;
+    headers.insert(
+        CONTENT_SECURITY_POLICY,
+        HeaderValue::from_str(&policy).ok()?,
+    );
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    Some(document)
+}
+
+/// That there is no such page, in the language of the page that leads back; without one in English.
+pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
+    let language = of.map(|(page, _)| page.language).unwrap_or_default();
+    let page = NotFound {
+        lang: language.as_str(),
+        texts: Texts::of(language),
+        style: STYLE,
+        back: of.map(|(_, back)| back),
+    };
+    let style = hash(STYLE);
+    let policy = format!("default-src 'none'; style-src {style}; img-src data:");
+    let policy = [(CONTENT_SECURITY_POLICY, policy)];
+    let caching = [(CACHE_CONTROL, CACHING)];
+    let text = page.render().unwrap_or_default();
+    (StatusCode::NOT_FOUND, policy, caching, Html(text)).into_response()
+}
+
+/// The entries that the headline speaks of, where it does not speak of all.
+fn which(view: &View) -> String {
+    let stands = |one: &Entry| one.standing.status;
+    let worst = view.entries.iter().map(stands).max();
+    let worst = worst.filter(|worst| *worst != PublicStatus::Up);
+    let meant = view.entries.iter().filter(|one| Some(stands(one)) == worst);
+    let names: Vec<&str> = meant.map(|one| one.name.as_str()).collect();
+    if names.len() == view.entries.len() {
+        return String::new();
+    }
+    let more = if names.len() > NAMED_MAX { ", …" } else { "" };
+    names[..names.len().min(NAMED_MAX)].join(", ") + more
+}
+
+fn style(page: &StatusPage) -> String {
+    let accent = page
+        .accent
+        .map(|accent| format!(":root{{--accent:{accent}}}"));
+    format!("{STYLE}{}", accent.unwrap_or_default())
+}
+
+fn hash(text: &str) -> String {
+    format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)))
+}
+
+/// A dot in the colour of a status, for the tab of the browser.
+fn icon(status: PublicStatus) -> String {
+    let colour = colour(status).trim_start_matches('#');
+    format!(
+        "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 9 9'%3E%3Ccircle cx='4.5' \
+         cy='4.5' r='4' fill='%23{colour}'/%3E%3C/svg%3E"
+    )
+}
+
+/// The colour of a status on white, and of white on it.
+pub(super) const fn colour(status: PublicStatus) -> &'static str {
+    match status {
+        PublicStatus::Up => "#2a7448",
+        PublicStatus::Unknown => "#5c666c",
+        PublicStatus::Degraded => "#85600f",
+        PublicStatus::Partial | PublicStatus::Down => "#b0332b",
+    }
+}
+
+fn notice_shown<'a>(notice: &'a [Post], texts: &'static Texts) -> Vec<PostShown<'a>> {
+    let newest_first = notice.iter().rev();
+    newest_first.map(|post| post_shown(post, texts)).collect()
+}
+
+fn post_shown<'a>(post: &'a Post, texts: &'static Texts) -> PostShown<'a> {
+    PostShown {
+        status: texts.post(post.status),
+        at: post.at.to_rfc3339(),
+        at_text: utc(post.at),
+        parts: parts(&post.text),
+    }
+}
+
+/// Entries under their headings, in the order in which these come first.
+fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
+    let mut groups: Vec<Group<'a>> = Vec::new();
+    for entry in &view.entries {
+        let shown = entry_shown(entry, texts);
+        match groups.iter_mut().find(|group| group.name == entry.group) {
+            Some(group) => group.entries.push(shown),
+            None => groups.push(Group {
+                name: &entry.group,
+                entries: vec![shown],
+            }),
+        }
+    }
+    groups
+}
+
+fn entry_shown<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryShown<'a> {
+    let outages = &entry.daily.outages;
+    let more = outages.len().saturating_sub(OUTAGES_MAX);
+    EntryShown {
+        name: &entry.name,
+        status: entry.standing.status.as_str(),
+        said: texts.status(entry.standing.status),
+        uptime: texts.uptime(&entry.daily.whole, DAYS),
+        bar: Bar::of(&entry.daily.days),
+        heading: texts.outages(outages.len()),
+        outages: outages
+            .iter()
+            .take(OUTAGES_MAX)
+            .map(|outage| outage_shown(outage, texts))
+            .collect(),
+        more: match more {
+            0 => String::new(),
+            more => texts.more(more),
+        },
+    }
+}
+
+fn outage_shown(outage: &Outage, texts: &Texts) -> OutageShown {
+    let length = texts.span(outage.down);
+    OutageShown {
+        from: minute(outage.from),
+        from_text: utc(outage.from),
+        length: match outage.to {
+            Some(_) => length,
+            None => format!("{length}, {}", texts.not_over),
+        },
+    }
+}
+
+/// A time for who runs no script.
+fn utc(time: Time) -> String {
+    minute(time).replace('T', " ").replace('Z', "")
+}
+
+/// The same for a script: a minute is enough.
+fn minute(time: Time) -> String {
+    let text = time.to_rfc3339();
+    text.chars().take(16).chain(['Z']).collect()
+}
+
+impl Bar {
+    fn of(days: &[Uptime]) -> Self {
+        let mut bar = Self::default();
+        let mut runs: Vec<(bool, usize, usize)> = Vec::new();
+        for (place, day) in days.iter().enumerate() {
+            let is_known = !day.observed.is_zero();
+            match runs.last_mut() {
+                Some((known, _, to)) if *known == is_known => *to = place,
+                _ => runs.push((is_known, place, place)),
+            }
+            if !is_known {
+                continue;
+            }
+            let span = day.span.length().as_secs_f64();
+            let x = place * DAY_WIDTH;
+            let width = DAY_WIDTH - SPACE;
+            let gap = (HEIGHT * (1.0 - day.observed.as_secs_f64() / span)).round();
+            if gap > 0.0 {
+                bar.gaps
+                    .push_str(&format!("M{x} 0h{width}v{gap}h-{width}z"));
+            }
+            if !day.down.is_zero() {
+                let down = (HEIGHT * day.down.as_secs_f64() / span)
+                    .round()
+                    .max(OUTAGE_MIN);
+                bar.down
+                    .push_str(&format!("M{x} {HEIGHT}v-{down}h{width}v{down}z"));
+            }
+        }
+        for (is_known, from, to) in runs {
+            let length = (to - from + 1) * DAY_WIDTH - SPACE;
+            let line = format!("M{} {}h{length}", from * DAY_WIDTH, HEIGHT / 2.0);
+            match is_known {
+                true => bar.known.push_str(&line),
+                false => bar.unknown.push_str(&line),
+            }
+        }
+        bar
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use vigilmon_common::uptime::{DAY, Span};
+
+    use super::*;
+
+    fn day(observed: Duration, down: Duration) -> Uptime {
+        Uptime {
+            span: Span {
+                from: Time::EPOCH,
+                to: Time::EPOCH + DAY,
+            },
+            observed,
+            down,
+            outages: usize::from(!down.is_zero()),
+        }
+    }
+
+    #[test]
+    fn a_day_is_red_by_the_share_that_was_down() {
+        let minutes = Duration::from_mins;
+        let days = [
+            day(Duration::ZERO, Duration::ZERO),
+            day(Duration::ZERO, Duration::ZERO),
+            day(DAY, Duration::ZERO),
+            day(DAY, minutes(2)),
+            day(DAY, DAY / 2),
+            day(DAY / 2, Duration::ZERO),
+        ];
+        assert_eq!(
+            Bar::of(&days),
+            Bar {
+                unknown: "M0 17h14".to_owned(),
+                known: "M16 17h30".to_owned(),
+                gaps: "M40 0h6v17h-6z".to_owned(),
+                down: "M24 34v-3h6v3zM32 34v-17h6v17z".to_owned(),
+            }
+        );
+    }
+}

@@ -1,0 +1,246 @@
+//! Pages as anybody gets them, over a real connection.
+
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use vigilmon_common::status_page::{PostStatus, StatusPage, StatusPageDraft};
+
+use crate::engine::Actor;
+use crate::http::testkit::{PATIENCE, PLACES, Scene};
+
+const HOST: &str = "status.example.com";
+
+async fn page(scene: &Scene, monitors: &[String], title: &str) -> StatusPage {
+    let draft = StatusPageDraft {
+        slug: "acme".to_owned(),
+        title: title.to_owned(),
+        monitors: monitors.to_vec(),
+        host: HOST.to_owned(),
+        logo: "data:image/svg+xml;base64,PHN2Zy8+".to_owned(),
+        ..StatusPageDraft::default()
+    };
+    let by = Actor::coordinator();
+    let saved = scene.engine.save_status_page(by, draft, None).await;
+    saved.expect("a good draft")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_internal_is_told_and_markup_is_text() {
+    let scene = Scene::start().await;
+    scene.heartbeat("db-primary-7").await;
+    let entry = "<b>Core</b>".replace('/', "|") + "/db-primary-7=Data <i>store";
+    page(&scene, &[entry], "<script>alert(1)</script>").await;
+    let by = Actor::coordinator();
+    let text = "<img src=x onerror=alert(1)> see https://example.com/?a=1&b=\"2".to_owned();
+    let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
+    posted.await.unwrap();
+    for path in [
+        "",
+        "/summary.json",
+        "/feed.atom",
+        "/badge/Data%20%3Ci%3Estore.svg",
+    ] {
+        let answer = scene.get("x", &format!("/status/acme{path}")).await;
+        assert_eq!(answer.status, 200, "{path}: {}", answer.body);
+        if path != "/feed.atom" {
+            assert!(answer.body.contains("store"), "{path}");
+        }
+        assert!(!answer.body.contains("db-primary"), "{path}");
+        if path != "/summary.json" {
+            for markup in ["<i>", "<b>", "<img src=x", "<script>alert"] {
+                assert!(!answer.body.contains(markup), "{path}: {markup}");
+            }
+        }
+        assert_eq!(answer.header("set-cookie"), None);
+        assert!(answer.header("cache-control").unwrap().contains("public"));
+    }
+    let answer = scene.get("x", "/status/acme").await;
+    assert!(answer.body.contains("We are fixing a problem"));
+    assert!(
+        answer
+            .body
+            .contains("href=\"https://example.com/?a=1&#38;b=\"")
+    );
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_name_of_its_own_shows_nothing_else() {
+    let scene = Scene::start().await;
+    let made = scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    for path in [
+        "/",
+        "/summary.json",
+        "/feed.atom",
+        "/badge/import.svg",
+        "/logo",
+    ] {
+        for host in ["Status.Example.com:8440", "status.example.com."] {
+            let answer = scene.get(host, path).await;
+            assert_eq!(answer.status, 200, "{host}{path}");
+        }
+    }
+    let ping = format!("/ping/{}", made.token);
+    for path in [
+        "/metrics",
+        "/health/ready",
+        "/status/acme",
+        "/agents",
+        "/sign-in",
+        "/assets/pages.css",
+        "/demo",
+        "/api/heartbeat",
+        ping.as_str(),
+        "//metrics",
+    ] {
+        let answer = scene.get(HOST, path).await;
+        assert_eq!(answer.status, 404, "{path}");
+        assert!(answer.body.contains("no such page"), "{path}");
+    }
+    assert_eq!(scene.get(HOST, "/health/live").await.status, 200);
+    assert!(scene.pings(made.id).await.is_empty());
+    assert_eq!(scene.get("x", &ping).await.status, 200, "by another name");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_not_there_says_so() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    for path in [
+        "/status/other",
+        "/status/acme/badge/other.svg",
+        "/status/acme/nothing",
+        "/status/acme/badge/%ff.svg",
+    ] {
+        let answer = scene.get("x", path).await;
+        assert_eq!(answer.status, 404, "{path}");
+        assert!(answer.body.contains("There is no such page"), "{path}");
+    }
+    let answer = scene.get("x", "/status/acme/").await;
+    assert_eq!(
+        (answer.status, answer.header("location")),
+        (308, Some("../acme"))
+    );
+    assert_eq!(scene.ask("POST", "/status/acme").await.status, 405);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_forgets_what_was_removed_and_stays() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    let shown = scene.get("x", "/status/acme").await;
+    assert!(shown.body.contains("import"));
+    let by = Actor::coordinator();
+    let removed = scene.engine.remove_heartbeat(by, "import", None).await;
+    removed.unwrap();
+    let shown = scene.get("x", "/status/acme").await;
+    assert_eq!(shown.status, 200);
+    assert!(shown.body.contains("Nothing is shown here"));
+    assert!(!shown.body.contains("import"));
+    let summary = scene.get("x", "/status/acme/summary.json").await;
+    let nothing = r#"{"title":"Acme","status":"unknown","entries":[],"posts":[]}"#;
+    assert_eq!(summary.body, nothing);
+    let badge = scene.get("x", "/status/acme/badge/import.svg").await;
+    assert_eq!(badge.status, 404);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fifty_entries_take_less_than_a_hundred_kilobytes() {
+    let scene = Scene::start().await;
+    let mut monitors = Vec::new();
+    for number in 0..50 {
+        let name = format!("A service with a usual name {number}");
+        scene.heartbeat(&name).await;
+        monitors.push(format!("Group {}/{name}", number / 10));
+    }
+    page(&scene, &monitors, "Acme").await;
+    let answer = scene.get("x", "/status/acme").await;
+    let bytes = answer.body.len();
+    println!("{bytes} bytes");
+    assert!(bytes < 100_000, "{bytes}");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_give_their_places_back_while_these_are_scarce() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    let ask = async |host: &str, path: &str| {
+        let stream = TcpStream::connect(scene.address).await.unwrap();
+        let mut stream = BufReader::new(stream);
+        let request = format!("GET {path} HTTP/1.1\r\nhost: {host}\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            assert!(stream.read_line(&mut head).await.unwrap() > 0, "{head}");
+        }
+        (head.contains("connection: close"), stream)
+    };
+    let (is_closed, first) = ask("x", "/status/acme/logo").await;
+    assert!(!is_closed, "there are enough");
+    let mut others = Vec::new();
+    for _ in 0..=PLACES / 2 {
+        others.push(TcpStream::connect(scene.address).await.unwrap());
+    }
+    let few_are_left = async {
+        while !ask("x", "/status/acme/logo").await.0 {
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, few_are_left).await.unwrap();
+    assert!(ask(HOST, "/logo").await.0);
+    drop((first, others));
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_open_page_is_told_of_a_post_and_of_nothing_that_it_does_not_show() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    let other = scene.heartbeat("another").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    let body = scene.get("x", "/status/acme").await.body;
+    let mark = body.split("data-mark=\"").nth(1).unwrap();
+    let mark = mark.split('"').next().unwrap();
+
+    let stream = TcpStream::connect(scene.address).await.unwrap();
+    let mut stream = BufReader::new(stream);
+    let request = format!("GET /status/acme/live?since={mark} HTTP/1.1\r\nhost: x\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    // A change of what is not on the page comes first.
+    let ping = format!("/ping/{}", other.token);
+    assert_eq!(scene.get("x", &ping).await.status, 200);
+    let by = Actor::coordinator();
+    let text = "Slow since noon".to_owned();
+    let posted = scene
+        .engine
+        .post(by, "acme", PostStatus::Investigating, text);
+    posted.await.unwrap();
+    let mut told = Vec::new();
+    let listening = async {
+        loop {
+            let mut line = String::new();
+            assert!(stream.read_line(&mut line).await.unwrap() > 0);
+            if let Some(mark) = line.strip_prefix("data: ") {
+                told.push(mark.trim().to_owned());
+                return;
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, listening).await.unwrap();
+    let now = scene.get("x", "/status/acme").await.body;
+    assert!(now.contains("Slow since noon"));
+    assert!(
+        now.contains(&format!("data-mark=\"{}\"", told[0])),
+        "{told:?}"
+    );
+    assert!(!now.contains(mark));
+    drop(stream);
+    scene.stop().await;
+}

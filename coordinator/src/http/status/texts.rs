@@ -1,0 +1,215 @@
+//! What Vigilmon itself writes on status pages, in each of their languages. All texts stand in
+//! `texts/status_pages.toml`; a language that lacks one fails the tests.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use serde::Deserialize;
+use vigilmon_common::status_page::{Language, PostStatus, PublicStatus};
+use vigilmon_common::uptime::{DAY, Percent, Uptime};
+
+/// The texts of one language, by the names that they have in the file.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Texts {
+    all_up: String,
+    some_unknown: String,
+    some_degraded: String,
+    some_down: String,
+    all_down: String,
+    is_investigating: String,
+    is_identified: String,
+    is_monitoring: String,
+    up: String,
+    unknown: String,
+    degraded: String,
+    down: String,
+    investigating: String,
+    identified: String,
+    monitoring: String,
+    resolved: String,
+    days_ago: String,
+    pub(super) today: String,
+    uptime: String,
+    uptime_in: String,
+    pub(super) no_data: String,
+    bar: String,
+    pub(super) outage: String,
+    outages: String,
+    pub(super) not_over: String,
+    more: String,
+    pub(super) past: String,
+    pub(super) feed: String,
+    pub(super) as_of: String,
+    pub(super) zone: String,
+    pub(super) empty: String,
+    pub(super) not_found: String,
+    pub(super) not_found_text: String,
+    pub(super) back: String,
+    decimal: String,
+    unit_days: String,
+    unit_hours: String,
+    unit_minutes: String,
+    unit_seconds: String,
+}
+
+static ALL: LazyLock<HashMap<String, Texts>> = LazyLock::new(|| {
+    let file = include_str!("../../../texts/status_pages.toml");
+    toml::from_str(file).expect("a test reads it")
+});
+
+impl Texts {
+    /// Those of a language.
+    pub(super) fn of(language: Language) -> &'static Self {
+        &ALL[language.as_str()]
+    }
+
+    /// The first line of a page that stands so, with the last word of an open notice. What is measured as
+    /// well or unknown says what the notice says; worse is said itself.
+    pub(super) fn headline(&self, measured: PublicStatus, notice: Option<PostStatus>) -> &str {
+        match (measured, notice) {
+            (PublicStatus::Down, _) => &self.all_down,
+            (PublicStatus::Partial, _) => &self.some_down,
+            (PublicStatus::Degraded, _) => &self.some_degraded,
+            (_, Some(PostStatus::Investigating)) => &self.is_investigating,
+            (_, Some(PostStatus::Identified)) => &self.is_identified,
+            (_, Some(PostStatus::Monitoring)) => &self.is_monitoring,
+            (PublicStatus::Unknown, _) => &self.some_unknown,
+            (PublicStatus::Up, _) => &self.all_up,
+        }
+    }
+
+    pub(super) fn status(&self, status: PublicStatus) -> &str {
+        match status {
+            PublicStatus::Up => &self.up,
+            PublicStatus::Unknown => &self.unknown,
+            PublicStatus::Degraded => &self.degraded,
+            PublicStatus::Partial | PublicStatus::Down => &self.down,
+        }
+    }
+
+    pub(super) fn post(&self, status: PostStatus) -> &str {
+        match status {
+            PostStatus::Investigating => &self.investigating,
+            PostStatus::Identified => &self.identified,
+            PostStatus::Monitoring => &self.monitoring,
+            PostStatus::Resolved => &self.resolved,
+        }
+    }
+
+    pub(super) fn days_ago(&self, days: u32) -> String {
+        self.days_ago.replace("{days}", &days.to_string())
+    }
+
+    pub(super) fn bar(&self, days: u32) -> String {
+        self.bar.replace("{days}", &days.to_string())
+    }
+
+    pub(super) fn outages(&self, count: usize) -> String {
+        self.outages.replace("{count}", &count.to_string())
+    }
+
+    pub(super) fn more(&self, count: usize) -> String {
+        self.more.replace("{count}", &count.to_string())
+    }
+
+    pub(super) fn percent(&self, share: Percent) -> String {
+        share.to_string().replace('.', &self.decimal)
+    }
+
+    /// `99.95 % uptime`, with how long was observed where that is much less than so many days.
+    pub(super) fn uptime(&self, whole: &Uptime, days: u32) -> String {
+        let Some(share) = whole.uptime() else {
+            return self.no_data.clone();
+        };
+        let is_short = whole.observed < DAY * days * 9 / 10;
+        let text = if is_short {
+            &self.uptime_in
+        } else {
+            &self.uptime
+        };
+        text.replace("{percent}", &self.percent(share))
+            .replace("{span}", &self.span(whole.observed))
+    }
+
+    /// A length of time in its two largest units.
+    pub(super) fn span(&self, span: Duration) -> String {
+        let seconds = span.as_secs();
+        let (minutes, hours) = (seconds / 60, seconds / 3600);
+        let part = |text: &str, n: u64| text.replace("{n}", &n.to_string());
+        let two = |large: String, small: u64, unit: &str| match small {
+            0 => large,
+            _ => format!("{large} {}", part(unit, small)),
+        };
+        match seconds {
+            0..60 => part(&self.unit_seconds, seconds.max(1)),
+            60..3600 => part(&self.unit_minutes, minutes),
+            3600..86400 => two(
+                part(&self.unit_hours, hours),
+                minutes % 60,
+                &self.unit_minutes,
+            ),
+            _ => two(
+                part(&self.unit_days, hours / 24),
+                hours % 24,
+                &self.unit_hours,
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_language_has_every_text() {
+        assert_eq!(ALL.len(), Language::ALL.len());
+        let file = include_str!("../../../texts/status_pages.toml");
+        let all: HashMap<String, HashMap<String, String>> = toml::from_str(file).unwrap();
+        let filled = |text: &str| {
+            let words = text.split('{').skip(1);
+            words
+                .map(|word| word.split('}').next().unwrap().to_owned())
+                .collect::<BTreeSet<_>>()
+        };
+        for language in Language::ALL {
+            for (name, english) in &all["en"] {
+                let text = &all[language.as_str()][name];
+                assert!(!text.trim().is_empty(), "{name}");
+                assert_eq!(filled(text), filled(english), "{name}: {text}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_page_never_says_that_all_is_well_while_a_notice_is_open() {
+        let texts = Texts::of(Language::English);
+        for status in PostStatus::ALL.into_iter().take(3) {
+            for measured in [PublicStatus::Up, PublicStatus::Unknown] {
+                let said = texts.headline(measured, Some(status));
+                assert!(said.contains("problem"), "{said}");
+            }
+        }
+        assert_eq!(texts.headline(PublicStatus::Up, None), texts.all_up);
+    }
+
+    #[test]
+    fn spans_have_two_units_at_most() {
+        let said = |language, seconds| Texts::of(language).span(Duration::from_secs(seconds));
+        for (seconds, text) in [
+            (0, "1 s"),
+            (59, "59 s"),
+            (3599, "59 min"),
+            (3600, "1 h"),
+            (5400, "1 h 30 min"),
+            (90_000, "1 d 1 h"),
+        ] {
+            assert_eq!(said(Language::English, seconds), text);
+        }
+        assert_eq!(said(Language::German, 5400), "1 Std. 30 Min.");
+    }
+}

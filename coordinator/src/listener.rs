@@ -1,0 +1,175 @@
+//! Accepts connections up to a limit. While it is reached, pings may wait in connections that
+//! nobody reads: the owner of heartbeats is told so, and alarms nobody of them.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::sleep;
+
+use crate::engine::IntakeStatus;
+
+/// Connections that the system may hold until they are accepted: jobs of a whole site ping at the
+/// full minute. The system may have a lower bound of its own (`net.core.somaxconn`).
+pub(crate) const BACKLOG: u32 = 4096;
+/// Out of descriptors, most likely: the next connection may find some after this.
+const AGAIN_AFTER: Duration = Duration::from_millis(50);
+
+/// Where connections come from.
+pub trait Listener: Send + 'static {
+    /// A connection.
+    type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
+
+    /// The next one, and who is at its other end.
+    fn accept(&mut self) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
+}
+
+impl Listener for TcpListener {
+    type Stream = TcpStream;
+
+    async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
+        Self::accept(self).await
+    }
+}
+
+/// How many connections there may be at once.
+pub(crate) struct ConnectionLimit {
+    places: Places,
+    intake: IntakeStatus,
+    /// Whether none could be accepted just now.
+    is_failing: bool,
+}
+
+/// Places of connections; cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Places {
+    free: Arc<Semaphore>,
+    max: usize,
+}
+
+impl Places {
+    /// Whether more than half of them are taken.
+    pub(crate) fn are_scarce(&self) -> bool {
+        self.free.available_permits() < self.max / 2
+    }
+}
+
+impl ConnectionLimit {
+    #[must_use]
+    pub(crate) fn new(max: usize, intake: IntakeStatus) -> Self {
+        Self {
+            places: Places {
+                free: Arc::new(Semaphore::new(max)),
+                max,
+            },
+            intake,
+            is_failing: false,
+        }
+    }
+
+    pub(crate) fn is_reached(&self) -> bool {
+        self.places.free.available_permits() == 0
+    }
+
+    /// The places of connections, for whoever wants to know how many are taken.
+    pub(crate) fn places(&self) -> &Places {
+        &self.places
+    }
+
+    /// The next connection; it counts until the permit is dropped.
+    pub(crate) async fn accept<L: Listener>(
+        &mut self,
+        listener: &mut L,
+    ) -> (L::Stream, SocketAddr, OwnedSemaphorePermit) {
+        let reached = self.is_reached().then(|| self.intake.limit_reached());
+        let permit = Arc::clone(&self.places.free).acquire_owned().await;
+        let permit = permit.expect("the semaphore is never closed");
+        drop(reached);
+        loop {
+            match listener.accept().await {
+                Ok((stream, peer)) => {
+                    self.is_failing = false;
+                    return (stream, peer, permit);
+                }
+                Err(error) if is_of_one_connection(&error) => {}
+                Err(error) => {
+                    if !std::mem::replace(&mut self.is_failing, true) {
+                        tracing::error!(%error, "no connection can be accepted");
+                    }
+                    // Only until the next attempt, which waits where no client does any more.
+                    let _reached = self.intake.limit_reached();
+                    sleep(AGAIN_AFTER).await;
+                }
+            }
+        }
+    }
+}
+
+/// Whether another connection may well be accepted.
+fn is_of_one_connection(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::ConnectionRefused
+            | io::ErrorKind::ConnectionAborted
+            | io::ErrorKind::ConnectionReset
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::poll;
+    use std::pin::pin;
+    use tokio::io::{DuplexStream, duplex};
+    use vigilmon_common::heartbeat::Intake;
+
+    use super::*;
+
+    /// Gives what a test prepared, the last first, and then nothing more.
+    struct Prepared(Vec<io::Result<DuplexStream>>);
+
+    impl Listener for Prepared {
+        type Stream = DuplexStream;
+
+        async fn accept(&mut self) -> io::Result<(DuplexStream, SocketAddr)> {
+            match self.0.pop() {
+                Some(accepted) => Ok((accepted?, ([127, 0, 0, 1], 9).into())),
+                None => std::future::pending().await,
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn the_limit_is_reached_until_a_connection_ends() {
+        let intake = IntakeStatus::default();
+        let mut limit = ConnectionLimit::new(1, intake.clone());
+        let mut listener = Prepared(vec![Ok(duplex(1).0), Ok(duplex(1).0)]);
+        let (_, _, first) = limit.accept(&mut listener).await;
+        assert_eq!(intake.take(), Intake::Open);
+        let mut next = pin!(limit.accept(&mut listener));
+        assert!(poll!(&mut next).is_pending());
+        assert_eq!(intake.take(), Intake::Full);
+        drop(first);
+        let _second = next.await;
+        assert_eq!(intake.take(), Intake::Full, "it was since");
+        assert_eq!(intake.take(), Intake::Open);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_failure_the_limit_does_not_count_as_reached_until_somebody_connects() {
+        let intake = IntakeStatus::default();
+        let mut limit = ConnectionLimit::new(9, intake.clone());
+        let out_of_descriptors = io::Error::from_raw_os_error(24);
+        let mut listener = Prepared(vec![Err(out_of_descriptors)]);
+        let mut next = pin!(limit.accept(&mut listener));
+        assert!(poll!(&mut next).is_pending());
+        assert_eq!(intake.take(), Intake::Full);
+        sleep(AGAIN_AFTER * 2).await;
+        assert!(poll!(&mut next).is_pending(), "nobody connects");
+        assert_eq!(intake.take(), Intake::Full, "it was since");
+        assert_eq!(intake.take(), Intake::Open);
+    }
+}

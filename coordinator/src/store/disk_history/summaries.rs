@@ -1,0 +1,359 @@
+//! Summaries of hours: what outlives the results.
+//!
+//! Sealing notes which hours got new blocks: a whole hour while that is not over, later each monitor by
+//! itself, so that a late result costs one summary and not ten thousand. What is noted is summarised in
+//! small steps, from all blocks of the hour and in place of what was there before. A summary and the end of
+//! its note are one batch, so a crash at any point leaves the note. A day of results is dropped when
+//! nothing of it is noted any more.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow::{Break, Continue};
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
+use vigilmon_common::time::Time;
+
+use super::key;
+use super::read::unreadable;
+use crate::store::error::Cause;
+use crate::store::fjall_tables::{Put, Table, Tables};
+use crate::store::history::{day_of, hour_of_day, is_due, month_of};
+use crate::store::record::{results, summaries};
+
+/// Since when results are there: those of before were dropped.
+const RESULTS_FROM: &[u8] = b"results-from";
+/// Set once all hours that were there are noted: versions before this one kept no summaries.
+const BEGUN: &[u8] = b"summaries";
+/// A step ends once it has read so many results: a few milliseconds, and some megabytes.
+const STEP_RESULTS: usize = 20_000;
+/// A step ends with so many monitors, also where these have few results.
+const STEP_MONITORS: usize = 500;
+
+/// Notes all hours that are there, when a history is opened that has no summaries yet.
+pub(super) fn begin(tables: &Tables) -> Result<(), Cause> {
+    if tables.get(Table::Meta, BEGUN)?.is_some() {
+        return Ok(());
+    }
+    let hours = tables.days().into_iter().flat_map(|day| {
+        let first = Time::from_secs(day.saturating_mul(86_400));
+        (0..24).map(move |hour| first + HOUR * hour)
+    });
+    let mut puts: Vec<Put> = hours.map(whole).collect();
+    puts.push((Table::Meta, BEGUN.to_vec(), Some(Vec::new())));
+    tables.write(puts, false)
+}
+
+/// Notes an hour of all monitors.
+fn whole(hour: Time) -> Put {
+    let from_the_first = Vec::new();
+    let key = key::unsummarised(hour);
+    (Table::Unsummarised, key, Some(from_the_first))
+}
+
+/// What is to be written with new blocks of an hour.
+pub(super) fn notes(
+    tables: &Tables,
+    hour: Time,
+    monitors: impl Iterator<Item = MonitorId>,
+    now: Time,
+) -> Result<Vec<Put>, Cause> {
+    // What comes after its day was dropped must not replace a summary of all results.
+    if hour < results_from(tables)? {
+        return Ok(Vec::new());
+    }
+    let noted = tables.get(Table::Unsummarised, &key::unsummarised(hour))?;
+    Ok(match noted {
+        Some(begun_at) if begun_at.is_empty() => Vec::new(),
+        None if !is_due(hour, now) => vec![whole(hour)],
+        _ => {
+            let note = |monitor| key::unsummarised_of(hour, monitor);
+            let note = |monitor| (Table::Unsummarised, note(monitor), Some(Vec::new()));
+            monitors.map(note).collect()
+        }
+    })
+}
+
+/// A step in the making.
+#[derive(Default)]
+struct Step {
+    puts: Vec<Put>,
+    results: usize,
+    monitors: usize,
+}
+
+impl Step {
+    fn is_full(&self) -> bool {
+        self.results >= STEP_RESULTS || self.monitors >= STEP_MONITORS
+    }
+
+    /// Summarises an hour of a monitor.
+    fn take(&mut self, tables: &Tables, monitor: MonitorId, hour: Time) -> Result<(), Cause> {
+        let mut found = Vec::new();
+        sealed(tables, monitor, hour, &mut found)?;
+        self.results += found.len();
+        self.monitors += 1;
+        let mut points = Points::new();
+        summarise(found, HOUR, &mut points);
+        if !points.is_empty() {
+            let regions = points.iter();
+            let regions = regions.map(|((region, _), summary)| (region, summary));
+            let record = Some(summaries::encode(regions));
+            let table = Table::Month(month_of(hour));
+            self.puts.push((table, key::summary(monitor, hour), record));
+        }
+        Ok(())
+    }
+
+    /// Summarises an hour of all monitors from a key of its day on.
+    fn take_all(
+        &mut self,
+        tables: &Tables,
+        hour: Time,
+        note: Vec<u8>,
+        mut from: Vec<u8>,
+    ) -> Result<(), Cause> {
+        let day = Table::Day(day_of(hour));
+        while !self.is_full() {
+            let mut found = None;
+            tables.scan(day, (&from, key::END), false, |key, _| {
+                found = key::next_monitor(key);
+                Ok(Break(()))
+            })?;
+            let Some((monitor, next)) = found else {
+                self.puts.push((Table::Unsummarised, note, None));
+                return Ok(());
+            };
+            self.take(tables, monitor, hour)?;
+            from = next;
+        }
+        self.puts.push((Table::Unsummarised, note, Some(from)));
+        Ok(())
+    }
+}
+
+/// Summarises some of what is noted and old enough, the oldest first; whether there was anything.
+pub(super) fn step(tables: &Tables, now: Time) -> Result<bool, Cause> {
+    let mut notes = Vec::new();
+    tables.scan(Table::Unsummarised, (&[], key::END), false, |key, from| {
+        let (hour, monitor) = parts(key)?;
+        if notes.len() == STEP_MONITORS || !is_due(hour, now) {
+            return Ok(Break(()));
+        }
+        notes.push((hour, monitor, key.to_vec(), from.to_vec()));
+        Ok(Continue(()))
+    })?;
+    let mut step = Step::default();
+    for (hour, monitor, note, from) in notes {
+        if step.is_full() {
+            break;
+        }
+        match monitor {
+            None => step.take_all(tables, hour, note, from)?,
+            Some(monitor) => {
+                step.take(tables, monitor, hour)?;
+                step.puts.push((Table::Unsummarised, note, None));
+            }
+        }
+    }
+    let any = !step.puts.is_empty();
+    if any {
+        tables.write(step.puts, false)?;
+    }
+    Ok(any)
+}
+
+fn parts(note: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
+    key::unsummarised_parts(note).ok_or_else(|| Cause::new("a note of an hour has no hour"))
+}
+
+/// Adds a monitor's sealed results of an hour.
+fn sealed(
+    tables: &Tables,
+    monitor: MonitorId,
+    hour: Time,
+    found: &mut Vec<Timing>,
+) -> Result<(), Cause> {
+    let prefix = key::blocks_of_hour(monitor, hour_of_day(hour));
+    let range = (prefix.as_slice(), &*key::behind(&prefix));
+    tables.scan(Table::Day(day_of(hour)), range, false, |_, value| {
+        results::timings(value, monitor, found).map_err(unreadable("block of results"))?;
+        Ok(Continue(()))
+    })
+}
+
+/// A monitor's response times: of summaries, and of results from where the span says.
+pub(super) fn response_times(
+    tables: &Tables,
+    monitor: MonitorId,
+    span: SteppedSpan,
+) -> Result<Points, Cause> {
+    let mut points = Points::new();
+    summarised(tables, monitor, span, &mut points)?;
+    // The log before the blocks: what is sealed meanwhile is met twice rather than never.
+    let mut logged = logged(tables, monitor, span)?;
+    let days = tables.days();
+    let mut hour = span.results_from.floor(HOUR);
+    while hour < span.to {
+        // Hour by hour, so that a day of checks every second need not be in memory.
+        let mut found = logged.remove(&hour).unwrap_or_default();
+        if days.contains(&day_of(hour)) {
+            sealed(tables, monitor, hour, &mut found)?;
+        }
+        found.retain(|one| (span.results_from..span.to).contains(&one.started));
+        summarise(found, span.step, &mut points);
+        hour = hour + HOUR;
+    }
+    Ok(points)
+}
+
+fn logged(
+    tables: &Tables,
+    monitor: MonitorId,
+    span: SteppedSpan,
+) -> Result<BTreeMap<Time, Vec<Timing>>, Cause> {
+    let mut found = Vec::new();
+    tables.scan(Table::Log, (&[], key::END), false, |_, value| {
+        let unreadable = unreadable("group of results");
+        let head = results::Head::read(value).map_err(&unreadable)?;
+        if head.earliest < span.to && head.latest >= span.results_from && head.names(monitor) {
+            results::timings(value, monitor, &mut found).map_err(&unreadable)?;
+        }
+        Ok(Continue(()))
+    })?;
+    let mut by_hour: BTreeMap<Time, Vec<Timing>> = BTreeMap::new();
+    for one in found {
+        let hour = one.started.floor(HOUR);
+        by_hour.entry(hour).or_default().push(one);
+    }
+    Ok(by_hour)
+}
+
+fn summarised(
+    tables: &Tables,
+    monitor: MonitorId,
+    span: SteppedSpan,
+    points: &mut Points,
+) -> Result<(), Cause> {
+    let to = span.results_from.min(span.to);
+    let range = (
+        &*key::summary(monitor, span.from),
+        &*key::summary(monitor, to),
+    );
+    let months = month_of(span.from)..=month_of(to);
+    for month in tables.months().into_iter().filter(|m| months.contains(m)) {
+        tables.scan(Table::Month(month), range, false, |key, value| {
+            let hour = key::summary_hour(key);
+            let hour = hour.ok_or_else(|| Cause::new("a summary has no hour"))?;
+            let regions = summaries::decode(value).map_err(unreadable("summary"))?;
+            for (region, summary) in regions {
+                let point = (region, hour.floor(span.step));
+                points.entry(point).or_default().merge(&summary);
+            }
+            Ok(Continue(()))
+        })?;
+    }
+    Ok(())
+}
+
+fn results_from(tables: &Tables) -> Result<Time, Cause> {
+    let value = tables.get(Table::Meta, RESULTS_FROM)?;
+    let from = value.and_then(|value| key::time_of(&value));
+    Ok(from.unwrap_or(Time::from_millis(i64::MIN)))
+}
+
+/// Drops the results of all days that ended before a time, save those that are not summarised yet.
+pub(super) fn drop_results(tables: &Tables, time: Time) -> Result<(), Cause> {
+    let mut past = tables.days();
+    past.retain(|day| *day < day_of(time));
+    if past.is_empty() {
+        return Ok(());
+    }
+    let mut kept = day_of(time);
+    tables.scan(Table::Unsummarised, (&[], key::END), false, |key, _| {
+        kept = kept.min(day_of(parts(key)?.0));
+        Ok(Break(()))
+    })?;
+    // What is in the log yet will be noted when it is sealed.
+    tables.scan(Table::Log, (&[], key::END), false, |_, value| {
+        let head = results::Head::read(value).map_err(unreadable("group of results"))?;
+        kept = kept.min(day_of(head.earliest));
+        Ok(Continue(()))
+    })?;
+    past.retain(|day| *day < kept);
+    let Some(last) = past.last() else {
+        return Ok(());
+    };
+    let next = Time::from_secs((last + 1).saturating_mul(86_400));
+    if next > results_from(tables)? {
+        let from = Some(key::unsummarised(next));
+        // Synced: a table is gone at once, and its summaries must be on the disk by then.
+        tables.write(vec![(Table::Meta, RESULTS_FROM.to_vec(), from)], true)?;
+    }
+    let mut past = past.into_iter();
+    past.try_for_each(|day| tables.drop_table(Table::Day(day)))
+}
+
+/// Drops the summaries of all months that ended before a time.
+pub(super) fn drop_summaries(tables: &Tables, time: Time) -> Result<(), Cause> {
+    let past = tables.months().into_iter();
+    let mut past = past.filter(|month| *month < month_of(time));
+    past.try_for_each(|month| tables.drop_table(Table::Month(month)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::HistoryNo;
+    use crate::store::disk_history::seal;
+    use crate::store::tests::samples::{self, DAY_START};
+
+    fn hours(tables: &Tables, monitor: u64, results_from: Time) -> Points {
+        let span = SteppedSpan {
+            from: DAY_START,
+            to: DAY_START + HOUR * 24,
+            step: HOUR,
+            results_from,
+        };
+        response_times(tables, samples::monitor_id(monitor), span).unwrap()
+    }
+
+    #[test]
+    fn what_a_version_without_summaries_left_is_summarised() {
+        let folder = tempfile::tempdir().unwrap();
+        let tables = Tables::open(folder.path()).unwrap();
+        // More monitors than a step takes.
+        let monitors = STEP_MONITORS as u64 * 2 + 7;
+        let group: Vec<_> = (0..monitors)
+            .flat_map(|monitor| [(monitor, 0), (monitor, 5)])
+            .map(|(monitor, hour)| samples::up(monitor, 1, DAY_START + HOUR * hour))
+            .collect();
+        let no = key::chunk(HistoryNo(1));
+        let log = (Table::Log, no, Some(results::encode(group.iter())));
+        tables.write(vec![log], false).unwrap();
+        let now = DAY_START + HOUR * 24 * 3;
+        seal::seal(&tables, HistoryNo(1), now).unwrap();
+        let mut noted = Vec::new();
+        let all = (&[][..], key::END);
+        let note = |key: &[u8], _: &[u8]| {
+            noted.push((Table::Unsummarised, key.to_vec(), None));
+            Ok(Continue(()))
+        };
+        tables.scan(Table::Unsummarised, all, false, note).unwrap();
+        tables.write(noted, false).unwrap();
+
+        begin(&tables).unwrap();
+        let mut steps = 0;
+        while step(&tables, now).unwrap() {
+            steps += 1;
+        }
+        assert!(steps > 4, "{steps} steps, each of them small");
+        for monitor in 0..monitors {
+            let made = hours(&tables, monitor, Time::FAR_FUTURE);
+            assert_eq!(made.len(), 2, "{monitor}");
+            assert_eq!(made, hours(&tables, monitor, DAY_START), "{monitor}");
+        }
+        // It is done once.
+        begin(&tables).unwrap();
+        assert!(!step(&tables, now).unwrap());
+    }
+}

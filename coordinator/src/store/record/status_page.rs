@@ -1,0 +1,87 @@
+//! Status pages and their posts as records.
+
+use bytes::Bytes;
+use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::status_page::{Accent, Logo, PageEntry, Post, PostStatus, Slug, StatusPage};
+
+use super::pb::status_page::Entry;
+use super::{Invalid, Stored, id, pb, raw, time, unframe, word};
+
+impl Stored for StatusPage {
+    type Message = pb::StatusPage;
+    const NAME: &'static str = "status page";
+
+    fn to_message(&self) -> pb::StatusPage {
+        let entry = |entry: &PageEntry| Entry {
+            watched: raw(entry.watched.as_bytes()),
+            group: entry.group.clone(),
+            name: entry.name.clone(),
+        };
+        let logo = self.logo.as_ref();
+        pb::StatusPage {
+            id: raw(self.id.as_bytes()),
+            name: self.slug.to_string(),
+            title: self.title.clone(),
+            entries: self.entries.iter().map(entry).collect(),
+            logo: logo.map(|logo| Bytes::copy_from_slice(&logo.bytes)),
+            accent: self
+                .accent
+                .map_or_else(String::new, |accent| accent.to_string()),
+            language: self.language.as_str().to_owned(),
+            host: self.host.clone().unwrap_or_default(),
+            created_ms: self.created_at.as_millis(),
+            version: self.version,
+            posted: self.posted,
+        }
+    }
+
+    fn from_message(m: pb::StatusPage) -> Result<Self, Invalid> {
+        let entry = |entry: Entry| {
+            Ok(PageEntry {
+                watched: id(&entry.watched, MonitorId::from_bytes)?,
+                group: entry.group,
+                name: entry.name,
+            })
+        };
+        let accent = Some(m.accent).filter(|accent| !accent.is_empty());
+        let accent = accent.map(|accent| Accent::parse(&accent).map_err(Invalid::new));
+        let logo = m.logo.map(|bytes| Logo::of(&bytes).map_err(Invalid::new));
+        Ok(Self {
+            id: id(&m.id, StatusPageId::from_bytes)?,
+            slug: Slug::parse(&m.name).map_err(Invalid::new)?,
+            title: m.title,
+            entries: m.entries.into_iter().map(entry).collect::<Result<_, _>>()?,
+            logo: logo.transpose()?,
+            accent: accent.transpose()?,
+            language: word(&m.language)?,
+            host: Some(m.host).filter(|host| !host.is_empty()),
+            created_at: time(m.created_ms),
+            version: m.version,
+            posted: m.posted,
+        })
+    }
+}
+
+pub(super) fn post_message(page: StatusPageId, post: &Post) -> pb::Post {
+    pb::Post {
+        page: raw(page.as_bytes()),
+        number: post.number,
+        at_ms: post.at.as_millis(),
+        status: post.status.as_str().to_owned(),
+        text: post.text.clone(),
+    }
+}
+
+/// A post, and the page that it is on.
+pub(super) fn post(value: &[u8]) -> Result<(StatusPageId, Post), Invalid> {
+    let m: pb::Post = unframe(value)?;
+    let mut all = PostStatus::ALL.into_iter();
+    let status = all.find(|status| status.as_str() == m.status);
+    let post = Post {
+        number: m.number,
+        at: time(m.at_ms),
+        status: status.ok_or_else(|| Invalid::new("its status is unknown"))?,
+        text: m.text,
+    };
+    Ok((id(&m.page, StatusPageId::from_bytes)?, post))
+}

@@ -1,0 +1,107 @@
+//! What uptime is made of.
+
+use std::time::Duration;
+
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked};
+
+use super::super::bed::Bed;
+use super::super::samples::{self, DAY_START};
+use super::on_every_engine;
+use crate::store::HistoryRecord;
+
+on_every_engine! {
+    marks_are_kept_once_and_what_lasts_until_it_ends
+    a_scan_has_all_that_ended_later_and_old_marks_go
+    an_incident_brings_its_outages_along
+}
+
+fn at(minutes: u64) -> Time {
+    DAY_START + Duration::from_mins(minutes)
+}
+
+fn mark(what: Marked, from: u64, to: Option<u64>) -> Mark {
+    Mark {
+        what,
+        from: at(from),
+        to: to.map(at),
+    }
+}
+
+async fn marks(bed: &Bed, since: Time) -> Vec<Mark> {
+    bed.stores.history.marks(since).await.unwrap()
+}
+
+async fn marks_are_kept_once_and_what_lasts_until_it_ends(bed: &mut Bed) {
+    let unjudged = Marked::Unjudged(samples::monitor_id(1));
+    let other = Marked::Unjudged(samples::monitor_id(2));
+    let short = Marked::Unjudged(samples::monitor_id(3));
+    let history = &bed.stores.history;
+    for minute in 0..5 {
+        let mut some = vec![mark(Marked::Running, 0, Some(minute + 1))];
+        if minute == 1 {
+            some.push(mark(unjudged, 1, None));
+            some.push(mark(other, 1, None));
+            some.push(mark(short, 1, None));
+        }
+        history.mark(&some).await.unwrap();
+        history.mark(&some).await.unwrap();
+    }
+    let over = [mark(unjudged, 1, Some(4)), mark(short, 1, Some(1))];
+    history.mark(&over).await.unwrap();
+    bed.reopen().await;
+    let kept = [
+        mark(Marked::Running, 0, Some(5)),
+        mark(unjudged, 1, Some(4)),
+        mark(other, 1, None),
+    ];
+    assert_eq!(marks(bed, Time::EPOCH).await, kept);
+}
+
+async fn a_scan_has_all_that_ended_later_and_old_marks_go(bed: &mut Bed) {
+    let unjudged = |n| Marked::Unjudged(samples::monitor_id(n));
+    let hours = |n: u64| n * 60;
+    let all = [
+        mark(Marked::Running, hours(1), Some(hours(2))),
+        mark(unjudged(1), hours(1), Some(hours(3))),
+        mark(Marked::Running, hours(5), Some(hours(6))),
+        mark(unjudged(2), hours(1), Some(hours(9))),
+        mark(unjudged(3), hours(1), None),
+    ];
+    let history = &bed.stores.history;
+    history.mark(&all).await.unwrap();
+    assert_eq!(marks(bed, at(hours(6))).await, all[2..]);
+    assert_eq!(marks(bed, at(hours(8))).await, all[3..]);
+    history.drop_marks_before(at(hours(3))).await.unwrap();
+    bed.reopen().await;
+    assert_eq!(marks(bed, Time::EPOCH).await, all[1..]);
+}
+
+async fn an_incident_brings_its_outages_along(bed: &mut Bed) {
+    let incident = samples::incident(7, 1);
+    let record = HistoryRecord::Incident(Box::new(incident.clone()));
+    let history = &bed.stores.history;
+    history.record(vec![record.clone(), record]).await.unwrap();
+    bed.reopen().await;
+    let outage = Mark {
+        what: Marked::Down(samples::monitor_id(7), incident.id),
+        from: incident.started_at,
+        to: incident.ended_at,
+    };
+    assert_eq!(marks(bed, Time::EPOCH).await, [outage]);
+}
+
+#[tokio::test]
+async fn outages_of_before_there_were_marks_are_found_at_the_next_start() {
+    let mut bed = Bed::disk().await;
+    let incidents = (0..3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 1))));
+    let history = &bed.stores.history;
+    history.record(incidents.collect()).await.unwrap();
+    let known = marks(&bed, Time::EPOCH).await;
+    assert_eq!(known.len(), 3);
+    // As a version without marks would have left it.
+    history.drop_marks_before(Time::FAR_FUTURE).await.unwrap();
+    assert_eq!(marks(&bed, Time::EPOCH).await, []);
+    bed.reopen().await;
+    assert_eq!(marks(&bed, Time::EPOCH).await, known);
+}

@@ -1,0 +1,50 @@
+//! Whether the key that a user gives for a client certificate belongs to it: said when the monitor is saved, not when
+//! its checks fail.
+
+use rustls::crypto::aws_lc_rs;
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use vigilmon_common::monitor::ClientCertificate;
+
+/// Says what is wrong with a certificate and its key, in one line that shows nothing of either.
+///
+/// # Errors
+/// One of them cannot be read, or they do not belong together.
+pub(crate) fn check(client: &ClientCertificate) -> Result<(), String> {
+    let certificates = CertificateDer::pem_slice_iter(client.certificate.as_bytes());
+    let certificates = certificates.collect::<Result<Vec<_>, _>>();
+    let certificates = certificates.map_err(|_| "the certificate cannot be read".to_owned())?;
+    let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes());
+    let key = key.map_err(|_| "the key cannot be read".to_owned())?;
+    let pair = CertifiedKey::from_der(certificates, key, &aws_lc_rs::default_provider());
+    match pair {
+        Ok(_) => Ok(()),
+        Err(rustls::Error::InconsistentKeys(_)) => {
+            Err("the key does not belong to the certificate".to_owned())
+        }
+        Err(_) => Err("it is not a certificate and a key that TLS can use".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn made() -> (String, String) {
+        let made = rcgen::generate_simple_self_signed(["check".to_owned()]).unwrap();
+        (made.cert.pem(), made.signing_key.serialize_pem())
+    }
+
+    #[test]
+    fn a_key_of_another_certificate_is_noticed() {
+        let ((certificate, key), (_, other)) = (made(), made());
+        let with = |key: String| ClientCertificate {
+            certificate: certificate.clone(),
+            key: key.into(),
+        };
+        assert_eq!(check(&with(key)), Ok(()));
+        let wrong = check(&with(other)).unwrap_err();
+        assert_eq!(wrong, "the key does not belong to the certificate");
+    }
+}

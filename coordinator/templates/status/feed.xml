@@ -1,0 +1,17 @@
+<?xml version="1.0" encoding="utf-8"?>
+<feed xmlns="http://www.w3.org/2005/Atom" xml:lang="{{ lang }}">
+<id>{{ id }}</id>
+<title>{{ title }}</title>
+<updated>{{ updated }}</updated>
+<author><name>{{ title }}</name></author>
+<link href="{{ url }}"/>
+<link rel="self" type="application/atom+xml" href="{{ own }}"/>
+{% for item in items %}<entry>
+<id>{{ item.id }}</id>
+<title>{{ item.title }}</title>
+<published>{{ item.published }}</published>
+<updated>{{ item.updated }}</updated>
+<link href="{{ url }}"/>
+<content type="text">{{ item.text }}</content>
+</entry>
+{% endfor %}</feed>

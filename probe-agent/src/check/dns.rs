@@ -1,0 +1,287 @@
+//! One DNS check: a question to one name server, and the judgement of its answer.
+//!
+//! The question is put as it stands: one absolute name, one server, no cache. A datagram may get lost, so it is sent
+//! again every [`AGAIN`]; an answer that does not fit one is fetched over TCP. The library's resolver is not used here,
+//! since it asks several servers, tries again and hides the response code.
+//!
+//! A server that a monitor names is its target: the address policy holds for it, and silence is down. That of the
+//! agent's system is ours: it is mostly private, and silence is inconclusive.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use hickory_resolver::proto::op::{Edns, Header, Message, MessageType, Query, ResponseCode};
+use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UdpSocket;
+use vigilmon_common::monitor::DnsSpec;
+use vigilmon_common::monitor::dns::{Answered, Data, Rcode, Transport};
+use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_runtime::clock::{self, Stopwatch};
+use vigilmon_runtime::random;
+
+use super::failure::{self, Failure, SystemRoutes};
+use super::resolve::RESOLVER;
+use super::trace::{Phase, Trace};
+use super::{Checker, connect, pause};
+use crate::probe::Checked;
+
+/// How long an answer may take before the question is sent again: the shortest time that RFC 1035 recommends (section
+/// 4.2.1).
+const AGAIN: Duration = Duration::from_secs(2);
+/// The largest datagram that is asked for: it fits every network unfragmented.
+const DATAGRAM: u16 = 1232;
+/// The largest datagram that is read; some servers send more than they were asked for.
+const DATAGRAM_MAX: usize = 4096;
+
+/// Makes one check.
+pub(super) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> Checked {
+    let watch = Stopwatch::start();
+    let deadline = clock::by_timers() + timeout;
+    let mut trace = Trace::begin();
+    let asking = Box::pin(ask(checker, spec, &mut trace));
+    let ran = pause::until(deadline, checker.bounds.late, asking).await;
+    let took = watch.elapsed();
+    match trace.conclude(ran, timeout) {
+        Ok(answered) => trace.judged(spec.judge(&answered, took)),
+        Err(checked) if spec.server.is_none() => by_the_system(*checked),
+        Err(checked) => *checked,
+    }
+}
+
+/// Without a server that the monitor names, what went wrong before there was an answer is the agent's own.
+fn by_the_system(checked: Checked) -> Checked {
+    let Outcome::Down(reason) = checked.outcome else {
+        return checked;
+    };
+    let text = format!("the agent's resolver does not answer: {reason}");
+    let mut observation = checked.observation.unwrap_or_default();
+    RESOLVER.clone_into(&mut observation.hint);
+    Checked {
+        outcome: Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, text)),
+        observation: Some(observation),
+        ..checked
+    }
+}
+
+async fn ask(checker: &Checker, spec: &DnsSpec, trace: &mut Trace) -> Result<Answered, Failure> {
+    let server = match spec.server_address() {
+        Some(server) => {
+            connect::permitted(vec![server.ip()], &checker.addresses)?;
+            server
+        }
+        None => checker.resolver.server(spec.options.ip).await?,
+    };
+    trace.address = Some(server);
+    let mut question = question(spec)?;
+    let answer = exchange(server, spec.transport, &question, trace).await?;
+    let refuses_edns = answer.response_code == ResponseCode::FormErr && answer.edns.is_none();
+    let answer = if refuses_edns && spec.rcode != Rcode::FORMERR {
+        // Some servers are older than EDNS; every resolver asks them again without it (RFC 6891, section 7).
+        question.edns = None;
+        exchange(server, spec.transport, &question, trace).await?
+    } else {
+        answer
+    };
+    let wanted = question.queries[0].query_type();
+    let records = answer.answers.iter();
+    let records = records.filter(|record| record.record_type() == wanted);
+    let records =
+        records.filter_map(|record| Some(Data::answered(spec.record, fields(&record.data)?)));
+    Ok(Answered {
+        rcode: Rcode(answer.response_code.into()),
+        records: records.collect(),
+    })
+}
+
+fn question(spec: &DnsSpec) -> Result<Message, Failure> {
+    let no_question = |error: &dyn std::fmt::Display| {
+        let text = format!("{} cannot be asked for: {error}", spec.name);
+        Failure::ours(ReasonCode::AgentCapability, text)
+    };
+    let mut name = Name::from_ascii(&spec.name).map_err(|error| no_question(&error))?;
+    name.set_fqdn(true);
+    let record: RecordType = spec
+        .record
+        .as_str()
+        .parse()
+        .map_err(|error| no_question(&error))?;
+    let mut question = Message::query();
+    question.metadata.id = u16::from_be_bytes(random::bytes());
+    question.metadata.recursion_desired = true;
+    question.add_query(Query::query(name, record));
+    let mut edns = Edns::new();
+    edns.set_max_payload(DATAGRAM);
+    question.set_edns(edns);
+    Ok(question)
+}
+
+/// Puts a question and waits for its answer, for as long as the future lives.
+async fn exchange(
+    server: SocketAddr,
+    transport: Transport,
+    question: &Message,
+    trace: &mut Trace,
+) -> Result<Message, Failure> {
+    if transport == Transport::Udp
+        && let Some(answer) = over_udp(server, question, trace).await?
+    {
+        return Ok(answer);
+    }
+    over_tcp(server, question, trace).await
+}
+
+/// The answer in a datagram; `None` where it does not fit one.
+async fn over_udp(
+    server: SocketAddr,
+    question: &Message,
+    trace: &mut Trace,
+) -> Result<Option<Message>, Failure> {
+    let failed = |error: io::Error| failure::connect(&error, server, &SystemRoutes);
+    let any: IpAddr = match server {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    // Connected, it takes datagrams of this server only, and learns that nobody listens there.
+    let socket = UdpSocket::bind((any, 0)).await.map_err(failed)?;
+    socket.connect(server).await.map_err(failed)?;
+    let bytes = written(question)?;
+    let mut buffer = vec![0; DATAGRAM_MAX];
+    trace.enter(Phase::FirstByte);
+    loop {
+        socket.send(&bytes).await.map_err(failed)?;
+        let answer = async {
+            loop {
+                let length = socket.recv(&mut buffer).await.map_err(failed)?;
+                if let Some(answer) = read(&buffer[..length], question, server)? {
+                    return Ok(answer);
+                }
+            }
+        };
+        if let Ok(answer) = tokio::time::timeout(AGAIN, answer).await {
+            trace.leave();
+            return answer.map(Answer::whole);
+        }
+    }
+}
+
+/// The answer over a connection, where a length precedes each message.
+async fn over_tcp(
+    server: SocketAddr,
+    question: &Message,
+    trace: &mut Trace,
+) -> Result<Message, Failure> {
+    trace.enter(Phase::Connect);
+    let mut stream = connect::open(server).await?;
+    trace.leave();
+    trace.enter(Phase::FirstByte);
+    let question_bytes = written(question)?;
+    let length = u16::try_from(question_bytes.len()).expect("a question with one name is short");
+    let exchanged = async {
+        stream
+            .write_all(&[&length.to_be_bytes(), &question_bytes[..]].concat())
+            .await?;
+        let length = stream.read_u16().await?;
+        let mut bytes = vec![0; length.into()];
+        stream.read_exact(&mut bytes).await?;
+        io::Result::Ok(bytes)
+    };
+    let bytes = exchanged.await.map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => {
+            let text = format!("{server} closed the connection before its answer was whole");
+            Failure::down(ReasonCode::DnsFailure, text)
+        }
+        _ => failure::broken(&error, "while asking"),
+    })?;
+    trace.leave();
+    match read(&bytes, question, server)? {
+        Some(Answer::Whole(answer)) => Ok(answer),
+        Some(Answer::Cut) | None => Err(broken(server)),
+    }
+}
+
+fn written(question: &Message) -> Result<Vec<u8>, Failure> {
+    question.to_vec().map_err(|error| {
+        let text = format!("the question cannot be written: {error}");
+        Failure::ours(ReasonCode::AgentCapability, text)
+    })
+}
+
+/// What came for a question.
+enum Answer {
+    Whole(Message),
+    /// It did not fit the datagram.
+    Cut,
+}
+
+impl Answer {
+    fn whole(self) -> Option<Message> {
+        match self {
+            Self::Whole(message) => Some(message),
+            Self::Cut => None,
+        }
+    }
+}
+
+/// Reads an answer; `None` where it is none to this question, as of somebody who guesses.
+fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<Answer>, Failure> {
+    let Ok(header) = Header::read(&mut BinDecoder::new(bytes)) else {
+        return Ok(None);
+    };
+    if header.id != question.id || header.message_type != MessageType::Response {
+        return Ok(None);
+    }
+    if header.truncation {
+        // What is there may end in the middle of a record.
+        return Ok(Some(Answer::Cut));
+    }
+    let answer = Message::from_vec(bytes).map_err(|_| broken(server))?;
+    let same = |(ours, theirs): (&Query, &Query)| {
+        ours.query_type() == theirs.query_type() && ours.name().eq_ignore_root(theirs.name())
+    };
+    // A server that could not read the question has nothing to repeat.
+    let repeats = match &answer.queries[..] {
+        [] => answer.response_code != ResponseCode::NoError,
+        queries => question.queries.iter().zip(queries).all(same),
+    };
+    Ok(repeats.then_some(Answer::Whole(answer)))
+}
+
+fn broken(server: SocketAddr) -> Failure {
+    let text = format!("{server} sent an answer that cannot be read");
+    Failure::down(ReasonCode::DnsFailure, text)
+}
+
+/// The fields of a record's data, as [`Data::answered`] takes them.
+fn fields(data: &RData) -> Option<Vec<String>> {
+    let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    Some(match data {
+        RData::A(ip) => vec![ip.to_string()],
+        RData::AAAA(ip) => vec![ip.to_string()],
+        RData::CAA(caa) => vec![caa.flags().to_string(), caa.tag.clone(), lossy(&caa.value)],
+        RData::CNAME(name) => vec![name.to_ascii()],
+        RData::MX(mx) => vec![mx.preference.to_string(), mx.exchange.to_ascii()],
+        RData::NS(name) => vec![name.to_ascii()],
+        RData::PTR(name) => vec![name.to_ascii()],
+        RData::SOA(soa) => {
+            let names = [soa.mname.to_ascii(), soa.rname.to_ascii()];
+            let times = [soa.refresh, soa.retry, soa.expire].map(|time| time.to_string());
+            let serial = soa.serial.to_string();
+            let minimum = soa.minimum.to_string();
+            names
+                .into_iter()
+                .chain([serial])
+                .chain(times)
+                .chain([minimum])
+                .collect()
+        }
+        RData::SRV(srv) => {
+            let numbers = [srv.priority, srv.weight, srv.port].map(|number| number.to_string());
+            numbers.into_iter().chain([srv.target.to_ascii()]).collect()
+        }
+        RData::TXT(txt) => vec![lossy(&txt.txt_data.concat())],
+        _ => return None,
+    })
+}

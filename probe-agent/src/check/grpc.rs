@@ -1,0 +1,264 @@
+//! One check of a gRPC server: a call of `grpc.health.v1.Health/Check`, which must answer SERVING.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use http::header::{CONTENT_TYPE, TE, USER_AGENT};
+use http::{HeaderMap, HeaderName, Request, Response, Version};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Incoming;
+use hyper::client::conn::http2;
+use hyper_util::rt::TokioIo;
+use prost::Message;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{Instant, timeout_at};
+use tonic::{Code, Status};
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
+use vigilmon_common::assertion;
+use vigilmon_common::monitor::GrpcSpec;
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_runtime::clock::{self, Stopwatch};
+
+use super::exchange::{self, Tasks};
+use super::failure::Failure;
+use super::tls::Peer;
+use super::trace::{Phase, Trace};
+use super::{Checker, connect, pause};
+use crate::probe::Checked;
+
+/// Longest answer that is read, in bytes; one of this protocol has seven.
+const ANSWER_MAX: usize = 1024 * 1024;
+/// How large its headers may be, in bytes.
+const HEADERS_MAX: u32 = 64 * 1024;
+/// What precedes a message: whether it is compressed, and its length (gRPC over HTTP/2, "Length-Prefixed-Message").
+const PREFIX: usize = 5;
+/// How long the end of the connection may take.
+const CLOSE_TIME: Duration = Duration::from_millis(250);
+/// Longest text of a server that a reason repeats, in characters.
+const SHOWN_MAX: usize = 200;
+
+/// Makes one check.
+pub(super) async fn check(checker: &Checker, spec: &GrpcSpec, timeout: Duration) -> Checked {
+    let deadline = clock::by_timers() + timeout;
+    let mut trace = Trace::begin();
+    let call = Box::pin(connect(checker, spec, deadline, &mut trace));
+    let ran = pause::until(deadline, checker.bounds.late, call).await;
+    match trace.conclude(ran, timeout) {
+        Ok(took) => Checked {
+            took: Some(took),
+            ..trace.judged(assertion::judge_latency(&spec.options, took))
+        },
+        Err(checked) => *checked,
+    }
+}
+
+async fn connect(
+    checker: &Checker,
+    spec: &GrpcSpec,
+    deadline: Instant,
+    trace: &mut Trace,
+) -> Result<Duration, Failure> {
+    let watch = Stopwatch::start();
+    let stream = connect::to_server(&spec.address, &spec.options, checker, deadline, trace);
+    let stream = stream.await?;
+    if !spec.over_tls {
+        let _ = stream.set_nodelay(true);
+        return call(stream, checker, spec, &watch, deadline, trace).await;
+    }
+    let peer = Peer::of(&spec.address, &spec.options);
+    let protocols = vec![b"h2".to_vec()];
+    let stream = checker.tls.handshake_for(protocols, stream, peer, trace);
+    let stream = stream.await?;
+    call(stream, checker, spec, &watch, deadline, trace).await
+}
+
+/// Asks on a connection; how long it took until the answer was there.
+async fn call<S>(
+    stream: S,
+    checker: &Checker,
+    spec: &GrpcSpec,
+    watch: &Stopwatch,
+    deadline: Instant,
+    trace: &mut Trace,
+) -> Result<Duration, Failure>
+where
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    trace.enter(Phase::FirstByte);
+    let tasks = Tasks::default();
+    let mut builder = http2::Builder::new(tasks.executor());
+    builder.max_header_list_size(HEADERS_MAX);
+    let shaken = builder.handshake(TokioIo::new(stream)).await;
+    let (mut sender, connection) = shaken.map_err(|error| broken(&error, spec, trace))?;
+    let mut connection = pin!(connection);
+    let request = request(spec, &checker.user_agent)?;
+    let (answered, is_over) = {
+        let mut answer = pin!(async {
+            let sent = sender.send_request(request).await;
+            let response = sent.map_err(|error| broken(&error, spec, trace))?;
+            trace.leave();
+            trace.enter(Phase::Transfer);
+            let read = read(response, spec, trace).await;
+            trace.leave();
+            read
+        });
+        tokio::select! {
+            biased;
+            answered = &mut answer => (answered, false),
+            // The answer learns of that by itself.
+            _ = &mut connection => (answer.await, true),
+        }
+    };
+    let took = watch.elapsed();
+    // Without a sender the connection says goodbye; a server would log one that is cut off.
+    drop(sender);
+    if !is_over {
+        let left = deadline.saturating_duration_since(clock::by_timers());
+        let until = clock::by_timers() + CLOSE_TIME.min(left / 2);
+        let _ = timeout_at(until, connection).await;
+    }
+    answered.map(|()| took)
+}
+
+fn request(spec: &GrpcSpec, user_agent: &str) -> Result<Request<Full<Bytes>>, Failure> {
+    let message = HealthCheckRequest {
+        service: spec.service.clone(),
+    };
+    let length = message.encoded_len();
+    let mut body = BytesMut::with_capacity(PREFIX + length);
+    body.put_u8(0);
+    body.put_u32(u32::try_from(length).expect("a service's name is below 4 GiB"));
+    body.put(message.encode_to_vec().as_slice());
+    let scheme = if spec.over_tls { "https" } else { "http" };
+    let request = Request::post(format!(
+        "{scheme}://{}/grpc.health.v1.Health/Check",
+        spec.address
+    ));
+    let request = request
+        .version(Version::HTTP_2)
+        .header(CONTENT_TYPE, "application/grpc")
+        .header(TE, "trailers")
+        .header(USER_AGENT, user_agent)
+        .body(Full::new(body.freeze()));
+    // Hosts that are no part of a URL were refused with the monitor.
+    request.map_err(|error| {
+        let text = format!("the request cannot be made: {error}");
+        Failure::ours(ReasonCode::AgentCapability, text)
+    })
+}
+
+/// Reads the answer and judges it.
+async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> Result<(), Failure> {
+    let (head, body) = response.into_parts();
+    let kind = head.headers.get(CONTENT_TYPE).map(|kind| kind.as_bytes());
+    let is_grpc = kind.is_some_and(|kind| kind.starts_with(b"application/grpc"));
+    if !is_grpc {
+        let text = format!("the answer is not gRPC, but {}", head.status);
+        return Err(Failure::down(ReasonCode::HttpProtocol, text).with_hint(check_port(spec)));
+    }
+    let body = Limited::new(body, ANSWER_MAX).collect().await;
+    let body = body.map_err(|error| match error.downcast_ref::<hyper::Error>() {
+        Some(error) => broken(error, spec, trace),
+        // The only other one.
+        None => {
+            let size = ANSWER_MAX / 1024;
+            malformed(&format!("it is larger than {size} KiB"))
+        }
+    })?;
+    // An answer without a message has its status in the head.
+    let trailers = body.trailers().unwrap_or(&head.headers);
+    let Some(status) = status(trailers) else {
+        return Err(malformed("it ends without a status"));
+    };
+    if status.code() != Code::Ok {
+        return Err(refused(&status, spec));
+    }
+    let body = body.to_bytes();
+    let Some((&[is_compressed, a, b, c, d], message)) = body.split_first_chunk::<PREFIX>() else {
+        return Err(malformed("it has no message"));
+    };
+    let length = u32::from_be_bytes([a, b, c, d]);
+    if is_compressed != 0 || usize::try_from(length) != Ok(message.len()) {
+        let text = format!("{length} bytes are announced, {} came", message.len());
+        return Err(malformed(&text));
+    }
+    let message = HealthCheckResponse::decode(message);
+    let message = message.map_err(|error| malformed(&error.to_string()))?;
+    match message.status() {
+        ServingStatus::Serving => Ok(()),
+        status => {
+            let what = match spec.service.as_str() {
+                "" => "the server".to_owned(),
+                service => service.to_owned(),
+            };
+            let text = format!("{what} is {}", status.as_str_name());
+            let hint = "the server says so itself: look at its log, and at what it depends on";
+            Err(Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint))
+        }
+    }
+}
+
+/// The status of an answer. Details are left out: `tonic` ends the thread over those that it cannot read.
+fn status(trailers: &HeaderMap) -> Option<Status> {
+    let known = ["grpc-status", "grpc-message"];
+    let known = known.into_iter().filter_map(|name| {
+        let name = HeaderName::from_static(name);
+        let value = trailers.get(&name)?.clone();
+        Some((name, value))
+    });
+    Status::from_header_map(&known.collect())
+}
+
+/// The server answered with an error.
+fn refused(status: &Status, spec: &GrpcSpec) -> Failure {
+    let down =
+        |text: String, hint: &str| Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint);
+    match status.code() {
+        Code::Unimplemented => down(
+            "the server has no health service (grpc.health.v1)".to_owned(),
+            "register one in the server, or watch its port with --tcp",
+        ),
+        Code::NotFound if !spec.service.is_empty() => down(
+            format!("the health service does not know {}", spec.service),
+            "write --service as the server registers it; without it the server as a whole is asked",
+        ),
+        code => {
+            let said = status
+                .message()
+                .chars()
+                .map(|c| if c.is_control() { ' ' } else { c });
+            let said: String = said.take(SHOWN_MAX).collect();
+            let text = match said.trim() {
+                "" => format!("the health service answers {code:?}"),
+                said => format!("the health service answers {code:?}: {said}"),
+            };
+            down(text, "the server's log says more")
+        }
+    }
+}
+
+fn malformed(why: &str) -> Failure {
+    let text = format!("the answer breaks the rules of gRPC: {why}");
+    Failure::down(ReasonCode::HttpProtocol, text)
+}
+
+/// What an error of the exchange says. Most often another server listens there, or one that wants TLS.
+fn broken(error: &hyper::Error, spec: &GrpcSpec, trace: &Trace) -> Failure {
+    let failure = exchange::failed_http2(error, trace);
+    match failure.outcome.is_down() && failure.hint.is_empty() {
+        true => failure.with_hint(check_port(spec)),
+        false => failure,
+    }
+}
+
+const fn check_port(spec: &GrpcSpec) -> &'static str {
+    match spec.over_tls {
+        true => {
+            "check that a gRPC server listens on this port; one that wants a certificate of its clients also closes: \
+             --client-cert"
+        }
+        false => "check that a gRPC server listens on this port; --over-tls asks over TLS",
+    }
+}

@@ -1,0 +1,255 @@
+//! Questions to a name server that answers, garbles and cuts its answers as the test wants.
+
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use hickory_resolver::proto::op::{Message, ResponseCode};
+use hickory_resolver::proto::rr::rdata::{A, TXT};
+use hickory_resolver::proto::rr::{RData, Record};
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::monitor::{DnsDraft, KindDraft};
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_common::schedule::CheckSpec;
+
+use super::support::{AMPLE, checker, checker_of, down, ours};
+use crate::check::Checker;
+use crate::check::resolve::tests::resolver_of;
+use crate::probe::{Checked, Probe};
+
+/// How a question came.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Over {
+    Udp,
+    Tcp,
+}
+
+/// A name server on a port of loopback, over both transports: what `say` gives are its messages.
+fn name_server(say: impl Fn(&Message, Over) -> Vec<Vec<u8>> + Send + Sync + 'static) -> SocketAddr {
+    let (udp, tcp) = loop {
+        let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
+        // Another process may have the port for connections.
+        if let Ok(tcp) = TcpListener::bind(udp.local_addr().unwrap()) {
+            break (udp, tcp);
+        }
+    };
+    let address = udp.local_addr().unwrap();
+    let say = Arc::new(say);
+    let also = Arc::clone(&say);
+    std::thread::spawn(move || {
+        let mut buffer = [0; 1500];
+        while let Ok((length, from)) = udp.recv_from(&mut buffer) {
+            let question = Message::from_vec(&buffer[..length]).unwrap();
+            for message in say(&question, Over::Udp) {
+                udp.send_to(&message, from).unwrap();
+            }
+        }
+    });
+    std::thread::spawn(move || {
+        for stream in tcp.incoming() {
+            let mut stream = stream.unwrap();
+            let mut length = [0; 2];
+            stream.read_exact(&mut length).unwrap();
+            let mut question = vec![0; u16::from_be_bytes(length).into()];
+            stream.read_exact(&mut question).unwrap();
+            let question = Message::from_vec(&question).unwrap();
+            for message in also(&question, Over::Tcp) {
+                let length = u16::try_from(message.len()).unwrap().to_be_bytes();
+                stream.write_all(&[&length, &message[..]].concat()).unwrap();
+            }
+        }
+    });
+    address
+}
+
+/// The answer with these records.
+fn answer(question: &Message, code: ResponseCode, data: &[RData]) -> Vec<u8> {
+    let mut answer = question.clone().into_response();
+    answer.metadata.response_code = code;
+    let name = question.queries[0].name().clone();
+    for data in data {
+        answer.add_answer(Record::from_rdata(name.clone(), 60, data.clone()));
+    }
+    answer.to_vec().unwrap()
+}
+
+fn address(last: u8) -> RData {
+    RData::A(A(Ipv4Addr::new(192, 0, 2, last)))
+}
+
+/// Marks an answer as cut (RFC 1035, section 4.1.1), and cuts it in the middle of a record.
+fn cut(mut answer: Vec<u8>) -> Vec<u8> {
+    answer[2] |= 0b10;
+    answer.truncate(answer.len() - 3);
+    answer
+}
+
+fn spec(draft: DnsDraft, timeout: Duration) -> CheckSpec {
+    let draft = DnsDraft {
+        name: Some("example.com".to_owned()),
+        ..draft
+    };
+    let kind = KindDraft::from(draft).check(None).unwrap();
+    CheckSpec { kind, timeout }
+}
+
+fn at(server: SocketAddr) -> DnsDraft {
+    DnsDraft {
+        server: Some(server.to_string()),
+        ..DnsDraft::default()
+    }
+}
+
+async fn ask(server: SocketAddr) -> Checked {
+    checker().check(&spec(at(server), AMPLE), AMPLE).await
+}
+
+/// A checker whose system names this server and no other.
+fn with_system_server(server: SocketAddr, addresses: AddressPolicy) -> Checker {
+    Checker {
+        resolver: resolver_of(server, AMPLE),
+        ..checker_of(addresses, Vec::new())
+    }
+}
+
+#[tokio::test]
+async fn an_answer_that_does_not_fit_a_datagram_is_fetched_over_tcp() {
+    let long = "x".repeat(200);
+    let texts: Vec<RData> = (0..20)
+        .map(|n| RData::TXT(TXT::new(vec![format!("{n} {long}")])))
+        .collect();
+    let server = name_server(move |question, over| {
+        let whole = answer(question, ResponseCode::NoError, &texts);
+        vec![match over {
+            Over::Udp => cut(answer(question, ResponseCode::NoError, &texts[..1])),
+            Over::Tcp => whole,
+        }]
+    });
+    let draft = DnsDraft {
+        record: Some("TXT".to_owned()),
+        answer: Some(vec![format!("19 {}", "x".repeat(200))]),
+        ..at(server)
+    };
+    let checked = checker().check(&spec(draft, AMPLE), AMPLE).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+    assert!(checked.phases.connect.is_some(), "{checked:?}");
+}
+
+#[tokio::test]
+async fn an_answer_that_cannot_be_read_is_a_failure_of_its_server() {
+    let server = name_server(|question, _| {
+        let mut answer = answer(question, ResponseCode::NoError, &[address(1)]);
+        // The address has one byte less than its length says.
+        answer.pop();
+        vec![answer]
+    });
+    let checked = ask(server).await;
+    let text = format!("{server} sent an answer that cannot be read");
+    assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
+
+    let server = name_server(|question, over| match over {
+        Over::Udp => vec![cut(answer(question, ResponseCode::NoError, &[address(1)]))],
+        Over::Tcp => vec![],
+    });
+    let checked = ask(server).await;
+    let text = format!("{server} closed the connection before its answer was whole");
+    assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
+}
+
+#[tokio::test]
+async fn answers_to_other_questions_do_not_count() {
+    let server = name_server(|question, _| {
+        let forged = |change: fn(&mut Message)| {
+            let mut other = question.clone();
+            change(&mut other);
+            answer(&other, ResponseCode::NXDomain, &[])
+        };
+        vec![
+            vec![0; 5],
+            forged(|other| other.metadata.id ^= 1),
+            forged(|other| {
+                let name = "example.net.".parse().unwrap();
+                other.queries[0].set_name(name);
+            }),
+            question.to_vec().unwrap(),
+            answer(question, ResponseCode::NoError, &[address(1)]),
+        ]
+    });
+    assert_eq!(ask(server).await.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn a_question_that_got_lost_is_sent_again() {
+    let asked = AtomicUsize::new(0);
+    let server = name_server(
+        move |question, _| match asked.fetch_add(1, Ordering::Relaxed) {
+            0 => vec![],
+            _ => vec![answer(question, ResponseCode::NoError, &[address(1)])],
+        },
+    );
+    assert_eq!(ask(server).await.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn a_server_older_than_edns_is_asked_without_it() {
+    let server = name_server(|question, _| {
+        let code = match question.edns {
+            Some(_) => ResponseCode::FormErr,
+            None => ResponseCode::NoError,
+        };
+        let mut question = question.clone();
+        question.edns = None;
+        vec![answer(&question, code, &[address(1)])]
+    });
+    assert_eq!(ask(server).await.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn silence_is_down_of_a_named_server_and_inconclusive_of_the_systems() {
+    const TIMEOUT: Duration = Duration::from_millis(300);
+    let silent = || name_server(|_, _| vec![]);
+    let named = checker().check(&spec(at(silent()), TIMEOUT), TIMEOUT).await;
+    assert_eq!(down(&named).0, ReasonCode::Timeout);
+
+    let checker = with_system_server(silent(), AddressPolicy::local());
+    let systems = checker
+        .check(&spec(DnsDraft::default(), TIMEOUT), TIMEOUT)
+        .await;
+    let (code, text) = ours(&systems);
+    assert_eq!(code, ReasonCode::AgentResolver);
+    assert!(
+        text.starts_with("the agent's resolver does not answer: timeout after 300ms"),
+        "{text}"
+    );
+}
+
+#[tokio::test]
+async fn a_port_on_which_nobody_listens_is_down() {
+    let [closed, other] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+    let address = closed.local_addr().unwrap();
+    // It keeps the port, and takes nothing but what the other one sends.
+    closed.connect(other.local_addr().unwrap()).unwrap();
+    let checked = ask(address).await;
+    assert_eq!(down(&checked).0, ReasonCode::TcpRefused);
+}
+
+#[tokio::test]
+async fn the_address_policy_holds_for_a_named_server_only() {
+    let asked = Arc::new(Mutex::new(0));
+    let counted = Arc::clone(&asked);
+    let server = name_server(move |question, _| {
+        *counted.lock().unwrap() += 1;
+        vec![answer(question, ResponseCode::NoError, &[address(1)])]
+    });
+    let checker = with_system_server(server, AddressPolicy::default());
+    let named = checker.check(&spec(at(server), AMPLE), AMPLE).await;
+    assert_eq!(ours(&named).0, ReasonCode::AddressDenied);
+    assert_eq!(*asked.lock().unwrap(), 0);
+    let systems = checker
+        .check(&spec(DnsDraft::default(), AMPLE), AMPLE)
+        .await;
+    assert_eq!(systems.outcome, Outcome::Up);
+    assert_eq!(*asked.lock().unwrap(), 1);
+}

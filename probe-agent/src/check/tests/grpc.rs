@@ -1,0 +1,200 @@
+use std::io::{Read, Write};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{HeaderMap, Response};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio_stream::wrappers::TcpListenerStream;
+use tonic::service::Routes;
+use tonic::transport::Server;
+use tonic_health::ServingStatus;
+use vigilmon_common::monitor::GrpcDraft;
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+
+use super::support::*;
+use crate::probe::{Checked, Probe};
+
+async fn ask(address: SocketAddr, service: &str, timeout: Duration) -> Checked {
+    let draft = GrpcDraft {
+        address: Some(address.to_string()),
+        service: Some(service.to_owned()),
+        ..GrpcDraft::default()
+    };
+    checker().check(&spec_of(draft), timeout).await
+}
+
+/// Serves these routes for as long as the set lives.
+async fn server(routes: Routes, servers: &mut JoinSet<()>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let server = Server::builder().add_routes(routes);
+    let served = server.serve_with_incoming(TcpListenerStream::new(listener));
+    servers.spawn(async { served.await.unwrap() });
+    address
+}
+
+#[tokio::test]
+async fn only_serving_is_up_and_each_other_answer_says_what_to_do() {
+    let mut servers = JoinSet::new();
+    let (reporter, health) = tonic_health::server::health_reporter();
+    reporter
+        .set_service_status("shop.v1.Cart", ServingStatus::Serving)
+        .await;
+    reporter
+        .set_service_status("shop.v1.Stock", ServingStatus::NotServing)
+        .await;
+    let address = server(Routes::new(health), &mut servers).await;
+    for service in ["", "shop.v1.Cart"] {
+        let checked = ask(address, service, AMPLE).await;
+        assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
+        let phases = checked.phases;
+        assert!(phases.connect.is_some() && phases.first_byte.is_some());
+        assert!(phases.transfer.is_some() && checked.took.is_some());
+    }
+    let without = server(Routes::default(), &mut servers).await;
+    for (address, service, said, hint) in [
+        (
+            address,
+            "shop.v1.Stock",
+            "shop.v1.Stock is NOT_SERVING",
+            "its log",
+        ),
+        (
+            address,
+            "shop.v1.Till",
+            "does not know shop.v1.Till",
+            "--service",
+        ),
+        (without, "", "no health service", "--tcp"),
+    ] {
+        let checked = ask(address, service, AMPLE).await;
+        let (code, text) = down(&checked);
+        assert_eq!(code, ReasonCode::GrpcStatus, "{text}");
+        assert!(text.contains(said), "{text}");
+        let seen = checked.observation.unwrap();
+        assert!(seen.hint.contains(hint), "{}", seen.hint);
+    }
+}
+
+/// Answers every call with this body and these trailers.
+async fn answering(
+    body: &'static [u8],
+    trailers: &'static [(&'static str, &'static str)],
+    servers: &mut JoinSet<()>,
+) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    servers.spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let mut connection = h2::server::handshake(stream).await.unwrap();
+            while let Some(Ok((_, mut respond))) = connection.accept().await {
+                let head = Response::builder().header("content-type", "application/grpc");
+                let mut sent = respond
+                    .send_response(head.body(()).unwrap(), false)
+                    .unwrap();
+                sent.send_data(Bytes::from_static(body), trailers.is_empty())
+                    .unwrap();
+                if !trailers.is_empty() {
+                    let trailers = trailers
+                        .iter()
+                        .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
+                    sent.send_trailers(trailers.collect::<HeaderMap>()).unwrap();
+                }
+            }
+        }
+    });
+    address
+}
+
+#[tokio::test]
+async fn answers_that_break_the_rules_are_down_in_words() {
+    let mut servers = JoinSet::new();
+    let ok: &[(&str, &str)] = &[("grpc-status", "0")];
+    let serving = [0, 0, 0, 0, 2, 8, 1];
+    let serving: &'static [u8] = Box::leak(Box::new(serving));
+    let address = answering(serving, ok, &mut servers).await;
+    assert_eq!(ask(address, "", AMPLE).await.outcome, Outcome::Up);
+    // The details are no Base64.
+    let odd: &[(&str, &str)] = &[
+        ("grpc-status", "14"),
+        ("grpc-message", "not%20now"),
+        ("grpc-status-details-bin", "***"),
+    ];
+    for (body, trailers, code, said) in [
+        (
+            &[0, 255, 255, 255, 255, 8, 1][..],
+            ok,
+            ReasonCode::HttpProtocol,
+            "announced",
+        ),
+        (
+            &[0, 0, 0, 0, 9, 8, 1][..],
+            ok,
+            ReasonCode::HttpProtocol,
+            "9 bytes are announced, 2 came",
+        ),
+        (
+            &[1, 0, 0, 0, 2, 8, 1][..],
+            ok,
+            ReasonCode::HttpProtocol,
+            "announced",
+        ),
+        (&[0, 0][..], ok, ReasonCode::HttpProtocol, "no message"),
+        (
+            &[0, 0, 0, 0, 2, 255, 255][..],
+            ok,
+            ReasonCode::HttpProtocol,
+            "breaks the rules",
+        ),
+        (
+            serving,
+            &[][..],
+            ReasonCode::HttpProtocol,
+            "without a status",
+        ),
+        (
+            &[0; 2 * 1024 * 1024][..],
+            ok,
+            ReasonCode::HttpProtocol,
+            "larger than 1024 KiB",
+        ),
+        (&[][..], odd, ReasonCode::GrpcStatus, "Unavailable: not now"),
+    ] {
+        let body: &'static [u8] = Box::leak(body.to_vec().into_boxed_slice());
+        let address = answering(body, trailers, &mut servers).await;
+        let checked = ask(address, "", AMPLE).await;
+        let (seen, text) = down(&checked);
+        assert_eq!(seen, code, "{text}");
+        assert!(text.contains(said), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn other_servers_on_the_port_are_told_from_grpc() {
+    let web = serve(|mut stream| {
+        let mut preface = [0; 24];
+        let _ = stream.read(&mut preface);
+        let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n");
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    // Settings, then a frame that claims to have 16 MiB.
+    let false_length = serve(|mut stream| {
+        let _ = stream.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0]);
+        let _ = stream.write_all(&[255, 255, 255, 0, 0, 0, 0, 0, 1]);
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    for address in [web, false_length] {
+        let checked = ask(address, "", AMPLE).await;
+        let (code, text) = down(&checked);
+        assert_eq!(code, ReasonCode::HttpProtocol, "{text}");
+        let hint = checked.observation.as_ref().unwrap().hint.as_str();
+        assert!(hint.contains("--over-tls"), "{hint}");
+    }
+    let silent = serve(|mut stream| {
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    let checked = ask(silent, "", Duration::from_millis(500)).await;
+    assert_eq!(down(&checked).0, ReasonCode::Timeout);
+}

@@ -1,0 +1,83 @@
+//! Certificates that a monitor brings along.
+
+use std::sync::Arc;
+
+use rcgen::{CertificateParams, KeyPair};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig};
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::monitor::{HttpDraft, OwnCertificatesDraft};
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+
+use super::secure::{Issuer, authority, config, identity, serve_tls};
+use super::support::*;
+use crate::probe::{Checked, Probe};
+
+/// A server that takes only clients of this authority.
+fn serving_clients_of(clients: &Issuer, root: &Issuer) -> ServerConfig {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let mut roots = RootCertStore::empty();
+    roots.add(clients.der().clone()).unwrap();
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
+    let (certificate, key) = identity(root, "localhost", |_| {});
+    ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_client_cert_verifier(verifier.build().unwrap())
+        .with_single_cert(vec![certificate], key)
+        .unwrap()
+}
+
+/// A certificate of a client, and its key.
+fn client_of(issuer: &Issuer) -> (String, String) {
+    let key = KeyPair::generate().unwrap();
+    let params = CertificateParams::new(vec!["check".to_owned()]).unwrap();
+    let certificate = params.signed_by(&key, issuer).unwrap();
+    (certificate.pem(), key.serialize_pem())
+}
+
+async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
+    let checker = checker_of(AddressPolicy::local(), Vec::new());
+    let http = HttpDraft {
+        own,
+        ..HttpDraft::default()
+    };
+    let url = format!("https://localhost:{port}/");
+    let spec = spec(&url, http);
+    // The second check goes by what the first has read.
+    let first = checker.check(&spec, AMPLE).await;
+    let second = checker.check(&spec, AMPLE).await;
+    assert_eq!(first.outcome, second.outcome);
+    second
+}
+
+#[tokio::test]
+async fn an_authority_of_the_monitor_is_trusted_for_it_alone() {
+    let root = authority();
+    let (address, _) = serve_tls(config(identity(&root, "localhost", |_| {}), &[b"http/1.1"]));
+    let trusting = OwnCertificatesDraft {
+        authorities: Some(root.pem()),
+        ..OwnCertificatesDraft::default()
+    };
+    let up = check(address.port(), trusting).await;
+    assert_eq!(up.outcome, Outcome::Up, "{up:?}");
+    assert!(up.certificate.is_some(), "its dates come along");
+    let down = check(address.port(), OwnCertificatesDraft::default()).await;
+    let code = down.outcome.reason().map(|reason| reason.code);
+    assert_eq!(code, Some(ReasonCode::TlsUntrusted), "{down:?}");
+}
+
+#[tokio::test]
+async fn a_server_that_wants_a_certificate_of_its_clients_gets_the_one_of_the_monitor() {
+    let (root, clients) = (authority(), authority());
+    let (address, _) = serve_tls(serving_clients_of(&clients, &root));
+    let showing = |(certificate, key): (String, String)| OwnCertificatesDraft {
+        authorities: Some(root.pem()),
+        certificate: Some(certificate),
+        key: Some(key.into()),
+    };
+    let known = check(address.port(), showing(client_of(&clients))).await;
+    assert_eq!(known.outcome, Outcome::Up, "{known:?}");
+    let stranger = check(address.port(), showing(client_of(&authority()))).await;
+    assert!(stranger.outcome.is_down(), "{stranger:?}");
+}

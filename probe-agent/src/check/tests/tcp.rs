@@ -1,0 +1,213 @@
+use std::io::{ErrorKind, Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener};
+use std::sync::mpsc::channel;
+use std::time::Duration;
+
+use rustls::{ServerConnection, StreamOwned};
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::monitor::{OptionsDraft, TcpDraft, TlsDraft};
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+
+use super::secure::{authority, config, identity};
+use super::support::*;
+use crate::probe::{Checked, Probe};
+
+/// Long enough for a server on this machine to answer, and to be waited for.
+const SHORT: Duration = Duration::from_millis(700);
+
+fn expecting(address: SocketAddr, send: &str, expect: &str) -> TcpDraft {
+    let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    TcpDraft {
+        address: Some(address.to_string()),
+        send: text(send),
+        expect: text(expect),
+        ..TcpDraft::default()
+    }
+}
+
+async fn ask(draft: TcpDraft, timeout: Duration) -> Checked {
+    checker().check(&spec_of(draft), timeout).await
+}
+
+#[tokio::test]
+async fn a_connection_is_enough_and_ends_without_a_reset() {
+    let (ended, ends) = channel();
+    let address = serve(move |mut stream| {
+        let mut byte = [0];
+        stream.write_all(b"5.7.44-server greets").unwrap();
+        let stopped = stream.read(&mut byte).unwrap();
+        // What is still under way when the client has said all.
+        stream.write_all(b"bye").unwrap();
+        stream.shutdown(Shutdown::Write).unwrap();
+        let closed = stream.read(&mut byte).map_err(|error| error.kind());
+        ended.send((stopped, closed)).unwrap();
+    });
+    let checked = ask(expecting(address, "", ""), AMPLE).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+    assert!(checked.took.unwrap() < AMPLE && checked.phases.connect.is_some());
+    let closed: (usize, Result<usize, ErrorKind>) = ends.recv_timeout(AMPLE).unwrap();
+    assert_eq!(closed, (0, Ok(0)));
+}
+
+#[tokio::test]
+async fn a_text_is_found_however_the_answer_is_cut() {
+    let address = serve(|mut stream| {
+        let mut asked = [0; 6];
+        stream.read_exact(&mut asked).unwrap();
+        assert_eq!(&asked, b"PING\r\n");
+        for piece in [&b"+P"[..], b"ON", b"G\r\n"] {
+            stream.write_all(piece).unwrap();
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        let _ = stream.read(&mut asked);
+    });
+    let checked = ask(expecting(address, r"PING\r\n", r"+PONG\r\n"), AMPLE).await;
+    assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
+    let phases = checked.phases;
+    assert!(phases.first_byte.is_some() && phases.transfer.is_some());
+}
+
+#[tokio::test]
+async fn an_answer_without_the_text_is_down_and_shown() {
+    let busy = serve(|mut stream| {
+        let _ = stream.write_all(b"421 Too many connections\r\n");
+    });
+    let checked = ask(expecting(busy, "", "220 "), AMPLE).await;
+    let (code, text) = down(&checked);
+    assert_eq!(code, ReasonCode::TcpExpect);
+    let said =
+        r"no `220 ` in the answer `421 Too many connections\r\n` before the connection closed";
+    assert_eq!(text, said);
+    let seen = checked.observation.unwrap();
+    assert_eq!(seen.body_excerpt, "421 Too many connections\r\n");
+
+    let mute = serve(drop);
+    let checked = ask(expecting(mute, "", "220 "), AMPLE).await;
+    let (code, text) = down(&checked);
+    assert_eq!(code, ReasonCode::TcpExpect);
+    assert!(text.contains("without an answer"), "{text}");
+}
+
+#[tokio::test]
+async fn servers_that_never_come_to_the_point_are_down_in_time() {
+    let silent = serve(|mut stream| {
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    let slow = serve(|mut stream| {
+        while stream.write_all(b"a").is_ok() {
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    });
+    let endless = serve(|mut stream| while stream.write_all(&[b'a'; 4096]).is_ok() {});
+    for (address, timeout, code, said) in [
+        (silent, SHORT, ReasonCode::Timeout, "first byte"),
+        (slow, SHORT, ReasonCode::TcpExpect, "within 700ms"),
+        (endless, AMPLE, ReasonCode::TcpExpect, "first 64 KiB"),
+    ] {
+        let checked = ask(expecting(address, "", "220 "), timeout).await;
+        let (seen, text) = down(&checked);
+        assert_eq!(seen, code, "{text}");
+        assert!(text.contains(said), "{text}");
+    }
+    // Nothing is expected of it, so that it never stops is no fault.
+    let checked = ask(expecting(endless, "", ""), AMPLE).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn a_closed_port_is_refused_and_a_denied_address_never_asked() {
+    let closed = TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    let checked = ask(expecting(closed, "", ""), AMPLE).await;
+    assert_eq!(down(&checked).0, ReasonCode::TcpRefused);
+
+    let spec = spec_of(expecting(closed, "", ""));
+    let strict = checker_of(AddressPolicy::default(), Vec::new());
+    let checked = strict.check(&spec, AMPLE).await;
+    assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
+}
+
+#[tokio::test]
+async fn a_slow_connection_is_degraded_by_the_options_that_kinds_share() {
+    let address = serve(|mut stream| {
+        std::thread::sleep(Duration::from_millis(50));
+        let _ = stream.write_all(b"220 ready\r\n");
+    });
+    let draft = TcpDraft {
+        options: OptionsDraft {
+            degraded_latency: Some(vec![Duration::from_millis(20)]),
+            ..OptionsDraft::default()
+        },
+        ..expecting(address, "", "220 ")
+    };
+    let checked = ask(draft, AMPLE).await;
+    let Outcome::Degraded(reason) = &checked.outcome else {
+        panic!("{checked:?}");
+    };
+    assert_eq!(reason.code, ReasonCode::Latency);
+    assert_eq!(checked.observation.unwrap().assertions.len(), 1);
+}
+
+#[tokio::test]
+async fn over_tls_the_certificate_counts_and_no_protocol_of_the_web_is_offered() {
+    let root = authority();
+    // Servers of one protocol refuse who offers only others.
+    let config = std::sync::Arc::new(config(identity(&root, "localhost", |_| {}), &[b"imap"]));
+    let address = serve(move |mut stream| {
+        let mut tls = ServerConnection::new(config.clone()).unwrap();
+        if tls.complete_io(&mut stream).is_err() {
+            return;
+        }
+        let mut stream = StreamOwned::new(tls, stream);
+        let _ = stream.write_all(b"* OK ready\r\n");
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    let named = |host: &str| Some(format!("{host}:{}", address.port()));
+    let imap = TcpDraft {
+        address: named("localhost"),
+        over_tls: Some(true),
+        ..expecting(address, "", "* OK")
+    };
+    let tls = TlsDraft {
+        address: named("localhost"),
+        ..TlsDraft::default()
+    };
+    let other_name = TlsDraft {
+        address: named("127.0.0.1"),
+        ..TlsDraft::default()
+    };
+    let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
+    for spec in [spec_of(imap), spec_of(tls.clone())] {
+        let checked = checker.check(&spec, AMPLE).await;
+        assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
+        assert!(checked.phases.tls.is_some());
+    }
+    let checked = checker.check(&spec_of(other_name), AMPLE).await;
+    assert_eq!(down(&checked).0, ReasonCode::TlsWrongHost);
+    let checked = super::support::checker().check(&spec_of(tls), AMPLE).await;
+    assert_eq!(down(&checked).0, ReasonCode::TlsUntrusted);
+}
+
+#[tokio::test]
+async fn a_port_without_tls_is_no_certificate() {
+    let greeting = serve(|mut stream| {
+        let _ = stream.write_all(b"220 ready, and this is no TLS\r\n");
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    let silent = serve(|mut stream| {
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    for (address, timeout, code) in [
+        (greeting, AMPLE, ReasonCode::TlsHandshake),
+        (silent, SHORT, ReasonCode::Timeout),
+    ] {
+        let draft = TlsDraft {
+            address: Some(address.to_string()),
+            ..TlsDraft::default()
+        };
+        let checked = checker().check(&spec_of(draft), timeout).await;
+        assert_eq!(down(&checked).0, code, "{checked:?}");
+    }
+}

@@ -1,0 +1,108 @@
+//! The certificates that monitors bring along: read once, and kept for their next checks.
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rustls::RootCertStore;
+use rustls::client::ResolvesClientCert;
+use rustls::crypto::CryptoProvider;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls_pki_types::pem::{self, PemObject};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use vigilmon_common::monitor::{ClientCertificate, OwnCertificates};
+use vigilmon_common::outcome::ReasonCode;
+
+use super::Trust;
+use crate::check::failure::Failure;
+
+/// Most that are kept; when there are more, all are read anew.
+const KEPT_MAX: usize = 256;
+
+/// What a monitor's certificates amount to.
+#[derive(Clone, Default)]
+pub(super) struct Own {
+    /// Whom it trusts, where that is not the agent's trust alone.
+    pub(super) trust: Option<Arc<Trust>>,
+    /// How it shows itself.
+    pub(super) client: Option<Arc<dyn ResolvesClientCert>>,
+}
+
+/// Those that were read.
+#[derive(Default)]
+pub(super) struct Kept(Mutex<HashMap<OwnCertificates, Own>>);
+
+impl fmt::Debug for Kept {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Among them are private keys.
+        f.debug_struct("Kept").finish_non_exhaustive()
+    }
+}
+
+impl Kept {
+    /// Reads a monitor's certificates, unless they are known. `roots` and `store` are what the agent trusts.
+    pub(super) fn read(
+        &self,
+        own: &OwnCertificates,
+        roots: &RootCertStore,
+        store: &Trust,
+    ) -> Result<Own, Failure> {
+        if own.is_empty() {
+            return Ok(Own::default());
+        }
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = kept.get(own) {
+            return Ok(known.clone());
+        }
+        let read = read(own, roots, store).map_err(|wrong| {
+            // They were checked when the monitor was saved; this machine's TLS may still know less.
+            let text = format!("the agent cannot use the monitor's certificates: {wrong}");
+            Failure::ours(ReasonCode::AgentCapability, text)
+        })?;
+        if kept.len() >= KEPT_MAX {
+            kept.clear();
+        }
+        kept.insert(own.clone(), read.clone());
+        Ok(read)
+    }
+}
+
+fn read(own: &OwnCertificates, roots: &RootCertStore, store: &Trust) -> Result<Own, rustls::Error> {
+    let trust = match &own.authorities {
+        None => None,
+        Some(authorities) => {
+            let added = certificates(authorities)?;
+            let mut roots = roots.clone();
+            for certificate in &added {
+                // A server's own certificate is trusted by itself, and need not be an authority's.
+                let _ = roots.add(certificate.clone());
+            }
+            let all: HashSet<_> = store.certificates.iter().cloned().chain(added).collect();
+            Some(Arc::new(Trust::new(roots, all, &store.provider)?))
+        }
+    };
+    let client = own.client.as_ref();
+    let client = client.map(|client| shown(client, &store.provider));
+    Ok(Own {
+        trust,
+        client: client.transpose()?,
+    })
+}
+
+fn shown(
+    client: &ClientCertificate,
+    provider: &CryptoProvider,
+) -> Result<Arc<dyn ResolvesClientCert>, rustls::Error> {
+    let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes()).map_err(unreadable)?;
+    let pair = CertifiedKey::from_der(certificates(&client.certificate)?, key, provider)?;
+    Ok(Arc::new(SingleCertAndKey::from(pair)))
+}
+
+fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, rustls::Error> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+    all.map_err(unreadable)
+}
+
+fn unreadable(_: pem::Error) -> rustls::Error {
+    rustls::Error::General("their PEM cannot be read".to_owned())
+}

@@ -1,0 +1,137 @@
+//! Status pages between the public API and the domain.
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::name::Name;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{
+    Language, PageEntry, Post, PostStatus, StatusPage, StatusPageDraft,
+};
+
+use super::timestamp;
+use crate::v1;
+
+/// The draft that came. What has no form in a draft is noted.
+#[must_use]
+pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusPageDraft {
+    let language = match v1::Language::try_from(wire.language) {
+        Ok(v1::Language::Unspecified) => "",
+        Ok(known) => Language::from(known).as_str(),
+        Err(_) => {
+            let message = format!("this version does not know the value {}", wire.language);
+            problems.add("language", message, "leave it out");
+            ""
+        }
+    };
+    StatusPageDraft {
+        slug: wire.name,
+        title: wire.title,
+        monitors: wire.monitors,
+        logo: wire.logo,
+        accent: wire.accent,
+        language: language.to_owned(),
+        host: wire.host,
+    }
+}
+
+/// A page as it is answered: monitors and heartbeats by the names that they have now. Its URL and posts are the
+/// caller's.
+#[must_use]
+pub fn status_page_to_wire(
+    page: &StatusPage,
+    project: &str,
+    name: &dyn Fn(MonitorId) -> Option<Name>,
+) -> v1::StatusPage {
+    let entries = page.entries.iter();
+    v1::StatusPage {
+        id: page.id.to_string(),
+        name: page.slug.to_string(),
+        project: project.to_owned(),
+        etag: page.version.to_string(),
+        title: page.title.clone(),
+        monitors: entries
+            .filter_map(|entry| Some(entry_text(entry, &name(entry.watched)?)))
+            .collect(),
+        logo: page
+            .logo
+            .as_ref()
+            .map_or_else(String::new, vigilmon_common::status_page::Logo::data_url),
+        accent: page
+            .accent
+            .map_or_else(String::new, |accent| accent.to_string()),
+        language: v1::Language::from(page.language).into(),
+        host: page.host.clone().unwrap_or_default(),
+        create_time: Some(timestamp(page.created_at)),
+        url: String::new(),
+        posts: Vec::new(),
+    }
+}
+
+/// `[GROUP/]NAME[=PUBLIC NAME]`, without the public name where it is the inner one.
+fn entry_text(entry: &PageEntry, name: &Name) -> String {
+    let mut text = match entry.group.as_str() {
+        "" => name.to_string(),
+        group => format!("{group}/{name}"),
+    };
+    if entry.name != name.as_str() {
+        text.extend(["=", &entry.name]);
+    }
+    text
+}
+
+/// A post as it is answered.
+#[must_use]
+pub fn post_to_wire(post: &Post) -> v1::StatusPagePost {
+    v1::StatusPagePost {
+        number: post.number,
+        create_time: Some(timestamp(post.at)),
+        status: v1::PostStatus::from(post.status).into(),
+        text: post.text.clone(),
+    }
+}
+
+/// How far a matter is, where that was said.
+#[must_use]
+pub fn post_status(wire: i32) -> Option<PostStatus> {
+    match v1::PostStatus::try_from(wire).ok()? {
+        v1::PostStatus::Unspecified => None,
+        v1::PostStatus::Investigating => Some(PostStatus::Investigating),
+        v1::PostStatus::Identified => Some(PostStatus::Identified),
+        v1::PostStatus::Monitoring => Some(PostStatus::Monitoring),
+        v1::PostStatus::Resolved => Some(PostStatus::Resolved),
+    }
+}
+
+impl From<PostStatus> for v1::PostStatus {
+    fn from(status: PostStatus) -> Self {
+        match status {
+            PostStatus::Investigating => Self::Investigating,
+            PostStatus::Identified => Self::Identified,
+            PostStatus::Monitoring => Self::Monitoring,
+            PostStatus::Resolved => Self::Resolved,
+        }
+    }
+}
+
+impl From<Language> for v1::Language {
+    fn from(language: Language) -> Self {
+        match language {
+            Language::English => Self::En,
+            Language::German => Self::De,
+            Language::French => Self::Fr,
+            Language::Spanish => Self::Es,
+            Language::Chinese => Self::Zh,
+        }
+    }
+}
+
+impl From<v1::Language> for Language {
+    fn from(language: v1::Language) -> Self {
+        match language {
+            v1::Language::Unspecified | v1::Language::En => Self::English,
+            v1::Language::De => Self::German,
+            v1::Language::Fr => Self::French,
+            v1::Language::Es => Self::Spanish,
+            v1::Language::Zh => Self::Chinese,
+        }
+    }
+}

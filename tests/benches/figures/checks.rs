@@ -1,0 +1,95 @@
+//! Checks by one agent, beside the same checks by plain blocking sockets and by blackbox_exporter.
+//!
+//! Each opens a connection of its own to nginx on 16 addresses of loopback and reads a short
+//! answer. The three take turns at the same pace, so that none is slowed by another. What counts is
+//! the CPU time of each by itself: for the agent that includes the delivery of its results to a
+//! coordinator, but not the coordinator. `VIGILMON_BENCH_SECONDS` says for how long the agent is
+//! measured.
+
+mod agent;
+mod exporter;
+mod site;
+mod sockets;
+
+use std::time::Duration;
+
+use crate::given;
+use site::{Scheme, Site};
+
+/// By its end the agent keeps as many results as those of [`agent::MONITORS`] at 30 s in the five
+/// minutes for which it keeps them.
+const SECONDS: u64 = 45;
+
+/// What checks took.
+struct Spent {
+    checks: u64,
+    /// In how many seconds they were made.
+    span: f64,
+    /// Seconds of CPU.
+    cpu: f64,
+    /// How long each of them took, or a sample of them, the shortest first.
+    took: Vec<Duration>,
+}
+
+impl Spent {
+    fn per_cpu(&self) -> f64 {
+        self.checks as f64 / self.cpu
+    }
+
+    fn rate(&self) -> f64 {
+        self.checks as f64 / self.span
+    }
+}
+
+pub(crate) fn print() {
+    let span = Duration::from_secs(given("VIGILMON_BENCH_SECONDS", SECONDS));
+    let site = Site::start();
+    println!(
+        "\nchecks by one agent, a new connection each ({} monitors, nginx on {} addresses):",
+        agent::MONITORS,
+        site::HOSTS,
+    );
+    for scheme in [Scheme::Http, Scheme::Https] {
+        let (least_sockets, least_exporter) = match scheme {
+            Scheme::Http => (0.8, 5.0),
+            Scheme::Https => (0.9, 3.0),
+        };
+        let sockets = sockets::check(&site, scheme, span / 3);
+        let exporter = exporter::check(&site, scheme, span / 3);
+        let agent = agent::check(&site, scheme, span);
+        let checks = &agent.spent;
+        println!(
+            "  {scheme:<5} {:>6.0} per CPU-second: {:.2} of plain sockets   (target >= {least_sockets}), \
+             {:.1} x blackbox_exporter   (target >= {least_exporter})",
+            checks.per_cpu(),
+            checks.per_cpu() / sockets.per_cpu(),
+            checks.per_cpu() / exporter.per_cpu(),
+        );
+        for (name, spent) in [
+            ("agent", checks),
+            ("sockets", &sockets),
+            ("exporter", &exporter),
+        ] {
+            println!(
+                "        {name:<8} {:>5.0}/s, {:>6.1} us of CPU each; took p50 {:>7.0?}, p99 {:>7.0?}",
+                spent.rate(),
+                1e6 / spent.per_cpu(),
+                percentile(&spent.took, 50),
+                percentile(&spent.took, 99),
+            );
+        }
+        println!(
+            "        started late by p50 {:.1?}, p99 {:.1?}   (target < 20 ms); {:.1} MB with {} \
+             results kept   (target < 30 MB)",
+            percentile(&agent.late, 50),
+            percentile(&agent.late, 99),
+            agent.memory,
+            agent.kept,
+        );
+    }
+}
+
+/// What so many in a hundred do not exceed.
+fn percentile(sorted: &[Duration], percent: usize) -> Duration {
+    sorted[(sorted.len() - 1) * percent / 100]
+}

@@ -1,0 +1,125 @@
+//! The agent as its operator runs it, with a coordinator that stores what it sees.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use vigilmon_proto::v1;
+use vigilmon_proto::v1::result_service_client::ResultServiceClient;
+use vigilmon_tests::agent::Agent;
+use vigilmon_tests::background::{self, wait_for};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use super::Spent;
+use super::site::{Scheme, Site};
+use crate::api::{self, authorised};
+use crate::usage::{cpu, resident};
+
+pub(super) const MONITORS: u32 = 5000;
+const REGION: &str = "load";
+/// By then each monitor is checked in its slots.
+const SETTLED_WITHIN: Duration = Duration::from_secs(60);
+/// Of one monitor in so many the results are read: each answer takes a scan of them all.
+const SAMPLED: usize = 25;
+const RESULTS_MAX: i32 = 1000;
+
+/// How an agent fared.
+pub(super) struct Fared {
+    pub(super) spent: Spent,
+    /// How late a sample of checks started after their slots, the least late first.
+    pub(super) late: Vec<Duration>,
+    /// Memory in MB at the end.
+    pub(super) memory: f64,
+    /// How many results there were since it started; it keeps the last 65,536.
+    pub(super) kept: u64,
+}
+
+pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
+    let up = Up::start(&Options::coordinator());
+    let trust = [("SSL_CERT_FILE", site.authority())];
+    let mut agent = Agent::start_with(&up, REGION, &trust);
+    let process = agent.process().id();
+    let every = prost_types::Duration {
+        seconds: i64::from(MONITORS / scheme.pace()),
+        nanos: 0,
+    };
+    let spec = |n| v1::MonitorSpec {
+        interval: Some(every),
+        regions: vec![REGION.to_owned()],
+        kind: Some(v1::monitor_spec::Kind::Http(v1::HttpSpec {
+            url: site.url(scheme, n),
+            ..Default::default()
+        })),
+        ..Default::default()
+    };
+    let name = |n: usize| format!("load-{n}");
+    let channel = wait_for(async {
+        let channel = api::connect(&up).await;
+        let specs = (0..MONITORS as usize).map(|n| (name(n), spec(n)));
+        api::add_monitors(channel.clone(), &api::token(&up), specs).await;
+        channel
+    });
+    let added = delivered(&up);
+    wait::until_true(
+        "each monitor is checked in its slots",
+        SETTLED_WITHIN,
+        || delivered(&up) >= added + 2 * u64::from(MONITORS),
+    );
+
+    let (since, start) = (SystemTime::now(), Instant::now());
+    let (first, before) = (delivered(&up), cpu(process));
+    std::thread::sleep(span);
+    let (kept, spent) = (delivered(&up), cpu(process) - before);
+    let span = start.elapsed().as_secs_f64();
+    let memory = resident(process);
+
+    let token = api::token(&up);
+    let calls = (0..MONITORS as usize).step_by(SAMPLED).map(|n| {
+        let ask = v1::ListResultsRequest {
+            monitor: name(n),
+            since: Some(since.into()),
+            page_size: RESULTS_MAX,
+            ..Default::default()
+        };
+        let (mut results, ask) = (
+            ResultServiceClient::new(channel.clone()),
+            authorised(ask, &token),
+        );
+        async move { results.list_results(ask).await }
+    });
+    let pages = wait_for(api::all(calls));
+    let results = pages.into_iter().flat_map(|page| page.into_inner().results);
+    let (mut took, mut late): (Vec<_>, Vec<_>) = results
+        .map(|result| (length(result.took), length(result.lateness)))
+        .unzip();
+    took.sort();
+    late.sort();
+    Fared {
+        spent: Spent {
+            checks: kept - first,
+            span,
+            cpu: spent,
+            took,
+        },
+        late,
+        memory,
+        kept,
+    }
+}
+
+fn length(span: Option<prost_types::Duration>) -> Duration {
+    let span = span.expect("each result has it");
+    span.try_into().expect("it is not negative")
+}
+
+/// How many results of successful checks the coordinator has stored.
+fn delivered(up: &Up) -> u64 {
+    let bearer = format!("Bearer {}", api::token(up));
+    let headers = [("authorization", &*bearer)];
+    let answer = background::ask(reqwest::Method::GET, &up.url("/metrics"), &headers);
+    let text = answer.expect("it answers").body;
+    let count = text.lines().find_map(|line| {
+        let is_up = line.starts_with("vigilmon_results_total{") && line.contains("outcome=\"up\"");
+        is_up.then(|| line.rsplit_once(' '))?
+    });
+    count.map_or(0, |(_, count)| count.parse().expect("it is a number"))
+}

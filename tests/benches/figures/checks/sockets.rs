@@ -1,0 +1,91 @@
+//! The least that a check can be: one thread with blocking sockets, with rustls where there is TLS.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rustls::client::Resumption;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+
+use super::Spent;
+use super::site::{Scheme, Site};
+use crate::usage;
+
+/// Longest answer that is read.
+const ANSWER_MAX: usize = 4096;
+
+pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
+    let tls = Arc::new(tls(site));
+    let checks = scheme.pace() * u32::try_from(span.as_secs()).expect("it is not that long");
+    let mut took = Vec::with_capacity(checks as usize);
+    let (start, before) = (Instant::now(), usage::cpu_of_thread());
+    for n in 0..checks {
+        let due = start + Duration::from_secs(1) * n / scheme.pace();
+        std::thread::sleep(due.saturating_duration_since(Instant::now()));
+        let begun = Instant::now();
+        let address = site.address(scheme, n as usize);
+        ask(address, (scheme == Scheme::Https).then_some(&tls)).expect("the site answers");
+        took.push(begun.elapsed());
+    }
+    let cpu = usage::cpu_of_thread() - before;
+    took.sort();
+    Spent {
+        checks: checks.into(),
+        span: start.elapsed().as_secs_f64(),
+        cpu,
+        took,
+    }
+}
+
+/// As the agent's: whole handshakes, and the certificate is verified.
+fn tls(site: &Site) -> ClientConfig {
+    let authority = CertificateDer::from_pem_file(site.authority()).expect("it is a certificate");
+    let mut roots = RootCertStore::empty();
+    roots.add(authority).expect("it is an authority");
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let mut tls = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .expect("it has the usual suites")
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    tls.resumption = Resumption::disabled();
+    tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    tls
+}
+
+fn ask(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
+    // The same as the agent sends.
+    let request = format!(
+        "GET / HTTP/1.1\r\nuser-agent: Vigilmon/0.1.0 (region=load; +https://vigilmon.org)\r\n\
+         accept: */*\r\naccept-encoding: gzip,deflate\r\nhost: {address}\r\nconnection: close\r\n\r\n"
+    );
+    let stream = TcpStream::connect(address)?;
+    let Some(tls) = tls else {
+        return exchange(stream, &request);
+    };
+    // The request follows the end of the handshake; it is not to wait for an acknowledgement.
+    stream.set_nodelay(true)?;
+    let name = ServerName::IpAddress(address.ip().into());
+    let connection = ClientConnection::new(Arc::clone(tls), name).map_err(io::Error::other)?;
+    exchange(StreamOwned::new(connection, stream), &request)
+}
+
+fn exchange(mut stream: impl Read + Write, request: &str) -> io::Result<()> {
+    stream.write_all(request.as_bytes())?;
+    let mut answer = [0; ANSWER_MAX];
+    let mut length = 0;
+    loop {
+        match stream.read(&mut answer[length..])? {
+            0 => break,
+            more => length += more,
+        }
+    }
+    if answer[..length].starts_with(b"HTTP/1.1 200") {
+        Ok(())
+    } else {
+        Err(ErrorKind::InvalidData.into())
+    }
+}

@@ -1,0 +1,42 @@
+//! What a status page costs, beside the cheapest answer that there is.
+
+use std::time::Duration;
+
+use vigilmon_tests::up::{Options, Up};
+
+use crate::wrk::Load;
+
+const ENTRIES: usize = 50;
+const CONNECTIONS: u32 = 64;
+const SPAN: Duration = Duration::from_secs(10);
+
+pub(crate) fn print() {
+    let mut up = Up::start(&Options::coordinator());
+    let name = |number| format!("A service with a usual name {number}");
+    let names: Vec<String> = (0..ENTRIES).map(name).collect();
+    for name in &names {
+        up.cli().ok(&["heartbeat", "add", name, "--every", "25h"]);
+    }
+    publish(&up, &names);
+    let live = Load::run(&mut up, &["/health/live".to_owned()], CONNECTIONS, SPAN);
+    let page = Load::run(&mut up, &["/status/acme".to_owned()], CONNECTIONS, SPAN);
+    println!("\nstatus page with {ENTRIES} entries, {CONNECTIONS} connections:");
+    println!(
+        "  requests per CPU-second {:.2} of /health/live   (target >= 0.5; {:.0} / {:.0}; p99 {:.1?})",
+        page.per_cpu() / live.per_cpu(),
+        page.per_cpu(),
+        live.per_cpu(),
+        page.p99,
+    );
+    assert_eq!((live.lost, page.lost), (0, 0), "all were answered");
+}
+
+/// Makes a page of these monitors and heartbeats.
+pub(crate) fn publish(up: &Up, monitors: &[String]) {
+    let page = serde_json::json!({ "name": "acme", "title": "Acme", "monitors": monitors });
+    let file = up.folder().join("page.yaml");
+    let text = serde_json::json!({ "status_pages": [page] }).to_string();
+    std::fs::write(&file, text).expect("the folder is ours");
+    let file = file.to_str().expect("its name is plain");
+    up.cli().ok(&["apply", "-f", file]);
+}

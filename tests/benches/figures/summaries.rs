@@ -1,0 +1,122 @@
+//! What is left of results: how much work it is to summarise them, and how much disk that takes.
+//!
+//! An hour is summarised long after its end, so this drives the store itself, by a clock of its own: results of
+//! some days, sealed every five minutes as the coordinator does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::id::{AgentId, Epoch, MonitorId};
+use vigilmon_common::monitor::Meaning;
+use vigilmon_common::name::Region;
+use vigilmon_common::outcome::Outcome;
+use vigilmon_common::result::{CheckResult, Phases, Run};
+use vigilmon_common::time::Time;
+use vigilmon_coordinator::store::{self, DataDir, Plain, RegionResult};
+use vigilmon_tests::background::wait_for;
+use vigilmon_tests::up::REGIONS;
+
+use crate::usage::cpu;
+
+const MONITORS: u64 = 1000;
+const EVERY: Duration = Duration::from_secs(30);
+const SEALED_EVERY: Duration = Duration::from_mins(5);
+const DAYS: u32 = 3;
+const MONTH: u32 = 30;
+const DAY: Duration = Duration::from_hours(24);
+/// 2026-03-01 00:00 UTC.
+const START: Time = Time::from_secs(1_772_323_200);
+
+/// Prints both; `taken_in` is how many results the coordinator takes in with a second of CPU.
+pub(crate) fn print(taken_in: f64) {
+    println!(
+        "\nsummaries ({MONITORS} monitors x {} regions x {EVERY:?}, {DAYS} days):",
+        REGIONS.len()
+    );
+    let folder = tempfile::tempdir().expect("there is room");
+    let data = DataDir::open(&folder.path().join("data")).expect("it is empty");
+    wait_for(async {
+        let opened = store::open(&data, Epoch::from_bytes([1; 16]), Arc::new(Plain)).await;
+        let history = opened.expect("it is empty").stores.history;
+        let (end, mut now) = (START + DAY * DAYS, START);
+        let (mut results, mut spent) = (0, 0.0);
+        // A little longer, until the last hour is old enough.
+        while now < end + Duration::from_hours(2) {
+            if now < end {
+                let group = group(now);
+                results += group.len();
+                history.append(&group).await.expect("there is room");
+            }
+            now = now + SEALED_EVERY;
+            let sealed = history.seal(history.last(), now).await;
+            sealed.expect("there is room");
+            let before = cpu(std::process::id());
+            while history.summarise(now).await.expect("there is room") {}
+            spent += cpu(std::process::id()) - before;
+        }
+        let summarised = results as f64 / spent;
+        println!(
+            "  {summarised:>8.0} results per CPU-second: {:.2} of what it takes to take them in   (target <= 0.2)",
+            taken_in / summarised
+        );
+        let before = history.size().await.expect("it is there");
+        let dropped = history.drop_summaries_before(end + DAY * 60).await;
+        dropped.expect("it is there");
+        let size = before - history.size().await.expect("it is there");
+        println!(
+            "  {:>8.0} MB for a month of {MONTH} days",
+            size as f64 / 1e6 * f64::from(MONTH) / f64::from(DAYS)
+        );
+        history.close().await.expect("it is there");
+    });
+}
+
+/// The results of all monitors in all regions until the next sealing.
+fn group(from: Time) -> Vec<RegionResult> {
+    let mut group = Vec::new();
+    for (agent, region) in (1..).zip(REGIONS) {
+        let region = Region::parse(region).expect("it is a region");
+        let mut slot = from;
+        while slot < from + SEALED_EVERY {
+            for monitor in 0..MONITORS {
+                let result = result(monitor, agent, slot);
+                let region = region.clone();
+                group.push(RegionResult { region, result });
+            }
+            slot = slot + EVERY;
+        }
+    }
+    group
+}
+
+/// A check of an HTTPS target: 60 to 180 ms, and one in sixty-four four times that.
+fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
+    let mixed = (monitor + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        ^ (slot.as_millis().unsigned_abs() + u64::from(agent)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let chance = (mixed ^ mixed >> 31).wrapping_mul(0x94d0_49bb_1331_11eb) >> 40;
+    let slow = if chance.is_multiple_of(64) { 4 } else { 1 };
+    let took = Duration::from_micros((60_000 + chance % 60_000 + chance / 64 % 60_000) * slow);
+    let mut id = [0; 16];
+    // Shards and parts go by all of an id, as of random ones.
+    id[..8].copy_from_slice(&monitor.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
+    id[8..].copy_from_slice(&monitor.to_be_bytes());
+    CheckResult {
+        monitor: MonitorId::from_bytes(id),
+        agent: AgentId::from_bytes([agent; 16]),
+        run: Run::Slot(slot),
+        meaning: Meaning(monitor),
+        started: slot + Duration::from_millis(1),
+        took,
+        lateness: Duration::from_micros(1000 + chance % 500),
+        outcome: Outcome::Up,
+        phases: Phases {
+            dns: Some(took / 20),
+            connect: Some(took / 5),
+            tls: Some(took / 4),
+            first_byte: Some(took / 2),
+            transfer: Some(Duration::from_micros(chance % 300)),
+        },
+        observation: None,
+        certificate: None,
+    }
+}

@@ -1,0 +1,81 @@
+//! What 90 days of marks and outages add to the time of the overview, of a status page and of a start.
+
+use std::time::{Duration, Instant};
+
+use vigilmon_proto::v1;
+use vigilmon_tests::background::wait_for;
+use vigilmon_tests::process::Plan;
+use vigilmon_tests::programs;
+use vigilmon_tests::up::{Options, REGIONS, Up};
+
+use crate::{api, pages, status_page};
+
+const MONITORS: u64 = 10_000;
+const DAYS: &str = "90";
+/// What the status page shows of them.
+const ENTRIES: usize = 50;
+
+pub(crate) fn print() {
+    let mut up = Up::start(&Options::coordinator());
+    up.cli().ok(&["region", "add", REGIONS[0]]);
+    wait_for(async {
+        let channel = api::connect(&up).await;
+        let specs = (0..MONITORS).map(|n| (format!("load-{n}"), spec(n)));
+        api::add_monitors(channel, &api::token(&up), specs).await;
+    });
+    let shown: Vec<String> = (0..ENTRIES).map(|n| format!("load-{n}")).collect();
+    status_page::publish(&up, &shown);
+    let without = Took::measure(&mut up);
+
+    up.stop();
+    let past = Plan::new(programs::vigilmon("vigilmon-with-a-past"))
+        .args([up.data().into_os_string(), DAYS.into()])
+        .command()
+        .output()
+        .expect("it can be started");
+    assert!(past.status.success(), "{past:?}");
+    let with = Took::measure(&mut up);
+    println!("\nuptime: {MONITORS} monitors with {DAYS} days of history / without");
+    let ratio = |what: &str, with: Duration, without: Duration| {
+        let ratio = with.as_secs_f64() / without.as_secs_f64();
+        println!("  {what:<12} {ratio:.2}   ({with:.1?} / {without:.1?})");
+    };
+    println!("  target <= 1.2 for the pages");
+    ratio("overview", with.overview, without.overview);
+    ratio("status page", with.status_page, without.status_page);
+    ratio("start", with.start, without.start);
+}
+
+struct Took {
+    start: Duration,
+    overview: Duration,
+    status_page: Duration,
+}
+
+impl Took {
+    fn measure(up: &mut Up) -> Self {
+        Self {
+            start: start_again(up),
+            overview: pages::median(up, "/"),
+            status_page: pages::median(up, "/status/acme"),
+        }
+    }
+}
+
+fn start_again(up: &mut Up) -> Duration {
+    let start = Instant::now();
+    up.start_again(&Options::coordinator());
+    start.elapsed()
+}
+
+/// Watches what nobody checks: no agent comes.
+fn spec(n: u64) -> v1::MonitorSpec {
+    let http = v1::HttpSpec {
+        url: format!("http://127.0.0.1:9/{n}"),
+        ..Default::default()
+    };
+    v1::MonitorSpec {
+        kind: Some(v1::monitor_spec::Kind::Http(http)),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,62 @@
+//! An authority that only the tests know, and the certificates that it signs.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+
+/// An authority with a key of its own.
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    pem: String,
+}
+
+impl Authority {
+    /// Makes one.
+    #[must_use]
+    pub fn new() -> Self {
+        let mut authority = CertificateParams::default();
+        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let key = KeyPair::generate().expect("a key can be made");
+        let signed = authority.self_signed(&key).expect("it can be signed");
+        Self {
+            issuer: Issuer::new(authority, key),
+            pem: signed.pem(),
+        }
+    }
+
+    /// Its own certificate, by which others are trusted.
+    #[must_use]
+    pub fn pem(&self) -> &str {
+        &self.pem
+    }
+
+    /// Writes a certificate for loopback, changed by `change`, and its key into a folder.
+    pub fn issue(
+        &self,
+        folder: &Path,
+        change: impl FnOnce(&mut CertificateParams),
+    ) -> [PathBuf; 2] {
+        let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
+        let mut params = CertificateParams::new(names).expect("the names are good");
+        change(&mut params);
+        let key = KeyPair::generate().expect("a key can be made");
+        let signed = params.signed_by(&key, &self.issuer);
+        let signed = signed.expect("it can be signed");
+        let write = |name: &str, text: String| {
+            let file = folder.join(name);
+            fs::write(&file, text).expect("the folder can be written to");
+            file
+        };
+        [
+            write("cert.pem", signed.pem()),
+            write("key.pem", key.serialize_pem()),
+        ]
+    }
+}
+
+impl Default for Authority {
+    fn default() -> Self {
+        Self::new()
+    }
+}

@@ -1,0 +1,53 @@
+//! `openssl s_server`, which answers each line with its letters in reverse.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use crate::process::{Plan, Process};
+use crate::{ports, wait};
+
+const START_WITHIN: Duration = Duration::from_secs(20);
+
+/// A server that speaks TLS and no protocol of the web.
+pub struct TlsServer {
+    server: Process,
+    port: u16,
+    _folder: TempDir,
+}
+
+impl TlsServer {
+    /// Starts one with a certificate and its key.
+    #[must_use]
+    pub fn start([certificate, key]: &[PathBuf; 2]) -> Self {
+        let folder = TempDir::with_prefix("vigilmon-tls-").expect("a folder can be made");
+        let port = ports::free();
+        let server = Plan::new("openssl")
+            .args(["s_server", "-rev", "-accept", &format!("127.0.0.1:{port}")])
+            .args(["-cert".as_ref(), certificate.as_path()])
+            .args(["-key".as_ref(), key.as_path()])
+            .start(&folder.path().join("log"));
+        let mut tls = Self {
+            server,
+            port,
+            _folder: folder,
+        };
+        wait::until_true("openssl listens", START_WITHIN, || {
+            tls.server.must_run();
+            tls.server.log().contains("ACCEPT")
+        });
+        tls
+    }
+
+    /// Its port on loopback.
+    #[must_use]
+    pub const fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Ends it.
+    pub fn stop(&mut self) {
+        self.server.kill();
+    }
+}

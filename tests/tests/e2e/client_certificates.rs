@@ -1,0 +1,100 @@
+//! Servers with an authority of their own, which want to know their clients.
+
+use std::fs;
+
+use vigilmon_tests::authority::Authority;
+use vigilmon_tests::nginx::Nginx;
+use vigilmon_tests::ports;
+
+use crate::scene::Scene;
+
+#[test]
+fn a_server_that_knows_its_clients_is_watched_from_flags_and_from_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::new();
+    fs::write(folder.path().join("ca.pem"), authority.pem()).unwrap();
+    for name in ["server", "check", "other"] {
+        let own = folder.path().join(name);
+        fs::create_dir(&own).unwrap();
+        authority.issue(&own, |_| {});
+    }
+    let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    let port = ports::free();
+    let tls = format!(
+        "listen 127.0.0.1:{port} ssl; ssl_certificate {}; ssl_certificate_key {}; \
+         ssl_client_certificate {}; ssl_verify_client on; location / {{ return 200; }}",
+        file("server/cert.pem"),
+        file("server/key.pem"),
+        file("ca.pem")
+    );
+    let _nginx = Nginx::start(ports::free(), &tls);
+    let scene = Scene::start();
+    let url = format!("https://localhost:{port}/");
+    let (ca, certificate, key) = (
+        file("ca.pem"),
+        file("check/cert.pem"),
+        file("check/key.pem"),
+    );
+
+    let wrong = ["monitor", "add", "ledger", "--http", &url, "--tls-ca", &ca];
+    let pair = [
+        "--client-cert",
+        &certificate,
+        "--client-key",
+        &file("other/key.pem"),
+    ];
+    let refused = scene.cli.run(&[&wrong[..], &pair].concat());
+    assert_eq!(refused.code, 1, "{refused:#?}");
+    assert!(
+        refused
+            .err
+            .contains("--client-key: the key does not belong"),
+        "{}",
+        refused.err
+    );
+
+    let own = [
+        "--tls-ca",
+        &ca,
+        "--client-cert",
+        &certificate,
+        "--client-key",
+        &key,
+        "--ip",
+        "4",
+    ];
+    scene.watch("ledger", &url, &own);
+    let shown = scene.monitor("ledger");
+    assert_eq!(
+        (&shown["http"]["client_cert"], &shown["http"]["tls_ca"]),
+        (&true.into(), &true.into())
+    );
+
+    // What is exported holds no key, and is applied as it is.
+    let exported = scene.cli.ok(&["export"]);
+    assert!(
+        exported.contains("client_key: keep") && !exported.contains("PRIVATE"),
+        "{exported}"
+    );
+    fs::write(folder.path().join("exported.yaml"), &exported).unwrap();
+    let same = scene.cli.ok(&["apply", "-f", &file("exported.yaml")]);
+    assert!(same.contains("no changes"), "{same}");
+
+    let wanted = format!(
+        "monitors:\n  - name: vault\n    every: 1s\n    tls:\n      address: localhost:{port}\n      ip: 4\n      \
+         tls_ca: ca.pem\n      client_cert: check/cert.pem\n      client_key: check/key.pem\n"
+    );
+    fs::write(folder.path().join("wanted.yaml"), wanted).unwrap();
+    scene.cli.ok(&["apply", "-f", &file("wanted.yaml")]);
+    scene.wait_for_status("vault", "up");
+
+    let check = scene.cli.run(&[
+        "monitor", "check", "--http", &url, "--tls-ca", &ca, "--ip", "4",
+    ]);
+    assert_eq!(check.code, 1, "{check:#?}");
+    assert!(
+        check.out.contains("400 Bad Request"),
+        "nginx asks for a certificate: {}",
+        check.out
+    );
+}

@@ -1,0 +1,266 @@
+//! Names, asked for at a real name server.
+
+use std::fs;
+
+use serde_json::Value;
+use tempfile::TempDir;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::dnsmasq::Dnsmasq;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::scene::SOON;
+
+const REGION: &str = "us-east";
+/// Longer than a datagram, so that it takes a connection.
+const LONG: usize = 12;
+const RECORDS: [&str; 9] = [
+    "host-record=shop.example.com,192.0.2.1,2001:db8::1",
+    "host-record=shop.example.com,192.0.2.2",
+    "cname=www.example.com,shop.example.com",
+    "mx-host=example.com,mail.example.com,10",
+    "txt-record=example.com,v=spf1 include:_spf.example.com -all",
+    "txt-record=example.com,other=1",
+    "srv-host=_sip._tcp.example.com,sip.example.com,5060,10,5",
+    "caa-record=example.com,0,issue,letsencrypt.org",
+    "ptr-record=1.2.0.192.in-addr.arpa,shop.example.com",
+];
+
+fn up() -> Up {
+    Up::start(&Options::new().args(&["--regions", REGION]))
+}
+
+/// What one check on demand sees: `up`, or the reason's code.
+#[track_caller]
+fn check(cli: &Cli, flags: &[&str]) -> String {
+    let check = [&["monitor", "check", "-o", "json"], flags].concat();
+    let done = cli.run(&check);
+    let rows: Value = serde_json::from_str(&done.out).unwrap_or_else(|e| panic!("{e}: {done:#?}"));
+    let (outcome, code) = (&rows[0]["outcome"], &rows[0]["reason"]["code"]);
+    code.as_str()
+        .or_else(|| outcome.as_str())
+        .unwrap()
+        .to_owned()
+}
+
+#[test]
+fn a_question_is_answered_as_demanded_or_the_reason_says_how_not() {
+    let long: Vec<String> = (0..LONG)
+        .map(|n| format!("txt-record=long.example.com,{n}{}", "x".repeat(200)))
+        .collect();
+    let long: Vec<&str> = long.iter().map(String::as_str).collect();
+    let server = Dnsmasq::start(&[&RECORDS[..], &long].concat());
+    let at = server.address().to_string();
+    let up = up();
+    let cli = up.cli();
+    let last = format!("{}{}", LONG - 1, "x".repeat(200));
+    for (question, expected) in [
+        (&["shop.example.com"][..], "up"),
+        (
+            &[
+                "shop.example.com",
+                "--answer",
+                "192.0.2.2",
+                "--answer",
+                "192.0.2.1",
+            ],
+            "up",
+        ),
+        (&["www.example.com", "--answer", "192.0.2.1"], "up"),
+        (
+            &[
+                "www.example.com",
+                "--record",
+                "cname",
+                "--answer",
+                "Shop.Example.com.",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "shop.example.com",
+                "--record",
+                "AAAA",
+                "--answer",
+                "2001:DB8:0::1",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "example.com",
+                "--record",
+                "MX",
+                "--answer",
+                "mail.example.com",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "example.com",
+                "--record",
+                "MX",
+                "--answer",
+                "10 mail.example.com.",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "example.com",
+                "--record",
+                "TXT",
+                "--answer",
+                "v=spf1 include:_spf.example.com -all",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "_sip._tcp.example.com",
+                "--record",
+                "SRV",
+                "--answer",
+                "sip.example.com",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "example.com",
+                "--record",
+                "CAA",
+                "--answer",
+                "0 issue \"letsencrypt.org\"",
+            ],
+            "up",
+        ),
+        (
+            &[
+                "192.0.2.1",
+                "--record",
+                "PTR",
+                "--answer",
+                "shop.example.com",
+            ],
+            "up",
+        ),
+        (
+            &["long.example.com", "--record", "TXT", "--answer", &last],
+            "up",
+        ),
+        (&["shop.example.com", "--transport", "tcp"], "up"),
+        (&["gone.example.com", "--rcode", "NXDOMAIN"], "up"),
+        (&["gone.example.com"], "dns_nxdomain"),
+        (&["elsewhere.example.net"], "dns_rcode"),
+        (&["shop.example.com", "--record", "MX"], "dns_answer"),
+        (&["shop.example.com", "--answer", "192.0.2.3"], "dns_answer"),
+        (
+            &[
+                "example.com",
+                "--record",
+                "MX",
+                "--answer",
+                "20 mail.example.com",
+            ],
+            "dns_answer",
+        ),
+    ] {
+        let flags = [&["--dns"], question, &["--server", &at]].concat();
+        assert_eq!(check(&cli, &flags), expected, "{question:?}");
+    }
+    let silent = [
+        "--dns",
+        "shop.example.com",
+        "--server",
+        &at,
+        "--timeout",
+        "500ms",
+    ];
+    server.fall_silent();
+    assert_eq!(check(&cli, &silent), "timeout");
+    assert_eq!(
+        check(&cli, &[&silent[..], &["--transport", "tcp"]].concat()),
+        "timeout"
+    );
+    server.speak_again();
+    assert_eq!(check(&cli, &silent), "up");
+}
+
+#[test]
+fn a_file_watches_a_record_until_it_changes() {
+    let mut server = Dnsmasq::start(&RECORDS);
+    let up = up();
+    let cli = up.cli();
+    let folder = TempDir::with_prefix("vigilmon-dns-").unwrap();
+    let file = folder.path().join("dns.yaml");
+    let monitors = format!(
+        "monitors:
+  - name: mail
+    every: 1s
+    dns:
+      name: Example.com.
+      record: mx
+      server: {}
+      answer: [10 mail.example.com, mail.example.com]
+      max_latency: 500ms
+  - {{name: gone, every: 1s, dns: {{name: gone.example.com, server: \"{0}\", rcode: nxdomain}}}}
+",
+        server.address()
+    );
+    fs::write(&file, monitors).unwrap();
+    let apply = ["apply", "-f", file.to_str().unwrap()];
+    cli.ok(&apply);
+    assert_eq!(cli.ok(&apply).trim(), "no changes");
+    fs::write(&file, cli.ok(&["export"])).unwrap();
+    assert_eq!(cli.ok(&apply).trim(), "no changes");
+
+    let wait_for = |name: &str, status: &str| {
+        wait::until_a_command_says(&format!("{name} is {status}"), SOON, || {
+            cli.json(&["monitor", "show", name])["status"] == status
+        });
+    };
+    wait_for("mail", "up");
+    wait_for("gone", "up");
+    server.start_again(&[
+        "mx-host=example.com,other.example.com,10",
+        "host-record=gone.example.com,192.0.2.1",
+    ]);
+    wait_for("mail", "down");
+    wait_for("gone", "down");
+    let mail = cli.json(&["monitor", "show", "mail"]);
+    let why = mail["regions"][0]["reason"]["text"].as_str().unwrap();
+    assert_eq!(
+        why,
+        "example.com has no MX record 10 mail.example.com, but 10 other.example.com"
+    );
+    server.start_again(&RECORDS);
+    wait_for("mail", "up");
+}
+
+#[test]
+fn bad_questions_are_refused_all_at_once_with_field_and_remedy() {
+    let up = up();
+    let bad = [
+        "monitor",
+        "add",
+        "bad",
+        "--dns",
+        "example.com:53",
+        "--record",
+        "ANY",
+        "--server",
+        "ns1.example.com",
+        "--rcode",
+        "NOPE",
+        "--packets",
+        "3",
+    ];
+    let refused = up.cli().run(&bad);
+    assert_ne!(refused.code, 0);
+    for part in ["--dns", "--record", "--server", "--rcode", "--packets"] {
+        assert!(refused.err.contains(part), "{part}: {refused:#?}");
+    }
+}

@@ -1,0 +1,283 @@
+//! The forms of monitors, channels and routes as browsers without scripts send them.
+
+use serde_json::json;
+use vigilmon_tests::receiver::Receiver;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, REGIONS, Up};
+
+use crate::visit::{Visit, value};
+
+/// Is in every secret of these tests.
+const SECRET: &str = "hunter2";
+
+#[test]
+fn all_of_a_monitor_is_kept_by_its_form_and_no_page_shows_its_secrets() {
+    let up = Up::start(&Options::new());
+    let editor = Visit::begin(&up, "editor");
+    // Three bytes each in a form, and nearly as long as a specification may be.
+    let body = format!("\r\n{{\r\n{}}}", "ä&".repeat(7_900));
+    let target = Target::start();
+    let url = format!("{}?key={SECRET}1", target.url());
+    let new = "/new/monitor/http";
+    let saved = editor.send_form(
+        new,
+        &editor.look(new),
+        &[
+            ("name", "shop"),
+            ("http.url", &url),
+            ("every", "2m"),
+            ("http.method", "post"),
+            ("http.body", &body),
+            ("http.header", "Accept: */*\r\nX-Api-Key: hunter2x"),
+            ("http.basic", "ann:hunter2:b"),
+            ("http.contains", "\"status\": \"ok\"\r\nwell"),
+            ("regions", REGIONS[0]),
+            ("labels", "team=web"),
+            ("severity", "warning"),
+        ],
+    );
+    assert_eq!(saved.status, 303, "{}", saved.body);
+    let page = saved.headers["location"].to_str().unwrap().to_owned();
+    let stored = || up.cli().json(&["monitor", "show", "shop"]);
+    let before = stored();
+    assert_eq!(before["interval_seconds"], 120);
+    assert_eq!(before["labels"], json!({ "team": "web" }));
+
+    // Sent back as it is, nothing changes: no version, no secret, no line end.
+    let form = format!("{page}/edit");
+    let shown = editor.look(&form);
+    assert_eq!(value(&shown, "http.url"), format!("{}?key=…", target.url()));
+    assert_eq!(value(&shown, "http.basic"), "ann:…");
+    let again = editor.send_form(&form, &shown, &[]);
+    assert_eq!(again.status, 303, "{}", again.body);
+    assert_eq!(stored()["etag"], before["etag"]);
+
+    // A URL that fits nothing stored has to be typed again.
+    let moved = format!("{}/y?key=…", target.url());
+    let moved = [("http.url", moved.as_str())];
+    let refused = editor.send_form(&form, &shown, &moved);
+    assert_eq!(refused.status, 422);
+    assert!(
+        refused.body.contains("type the value again"),
+        "{}",
+        refused.body
+    );
+
+    let duplicate = format!("{page}/duplicate");
+    let copy = editor.look(&duplicate);
+    assert_eq!(value(&copy, "name"), "shop copy");
+
+    // What one host was given goes to no other by an edit of the URL, whichever button is pressed.
+    let other = Target::start();
+    let url = other.url();
+    for (path, filled) in [(form.as_str(), &shown), ("/new/monitor/keyword", &copy)] {
+        for more in [None, Some(("do", "try"))] {
+            let typed: Vec<_> = [("http.url", url.as_str())]
+                .into_iter()
+                .chain(more)
+                .collect();
+            let refused = editor.send_form(path, filled, &typed);
+            assert_eq!(refused.status, 422, "{path}");
+            for wrong in ["http-header-wrong", "http-basic-wrong"] {
+                assert!(refused.body.contains(wrong), "{path}: {}", refused.body);
+            }
+        }
+    }
+    assert!(other.hits().is_empty());
+    let shown = copy;
+    let copied = editor.send_form("/new/monitor/keyword", &shown, &[]);
+    assert_eq!(copied.status, 303, "{}", copied.body);
+    let copy = copied.headers["location"].to_str().unwrap();
+
+    let viewer = Visit::begin(&up, "viewer");
+    for path in [
+        &page,
+        copy,
+        &form,
+        &duplicate,
+        "/",
+        "/alerts/routing?of=shop",
+    ] {
+        for visit in [&editor, &viewer] {
+            let page = visit.look(path);
+            assert!(!page.body.contains(SECRET), "{path}: {}", page.body);
+        }
+    }
+    for path in [&form, &duplicate, new] {
+        assert_eq!(viewer.look(path).status, 403, "{path}");
+    }
+    assert_eq!(viewer.send(&form, &[("name", "x")]).status, 403);
+    assert_eq!(editor.look("/monitors").headers["location"], "/");
+
+    for action in ["pause", "resume"] {
+        let path = format!("{page}/{action}");
+        assert_eq!(editor.send(&path, &[("", "")]).status, 303);
+        assert_eq!(stored()["status"] == "paused", action == "pause");
+    }
+    let remove = format!("{page}/remove");
+    assert_eq!(editor.send(&remove, &[("sure", "")]).status, 422);
+    assert_eq!(editor.send(&remove, &[("sure", "yes")]).status, 303);
+    assert_eq!(editor.look(&page).status, 404);
+}
+
+#[test]
+fn a_refused_monitor_says_all_that_is_wrong_and_a_late_one_what_it_would_change() {
+    let up = Up::start(&Options::new());
+    let editor = Visit::begin(&up, "editor");
+    let new = "/new/monitor/keyword";
+    let typed = [("name", "-"), ("http.url", "nowhere"), ("every", "soon")];
+    let refused = editor.send_form(new, &editor.look(new), &typed);
+    assert_eq!(refused.status, 422);
+    for wrong in ["name", "http-url", "every", "http-contains"] {
+        assert!(
+            refused.body.contains(&format!("id=\"{wrong}-wrong\"")),
+            "{wrong}: {}",
+            refused.body
+        );
+    }
+    assert!(!refused.body.contains("--"), "a form has no flags");
+    for (field, text) in typed {
+        assert_eq!(value(&refused, field), text);
+    }
+
+    let target = Target::start();
+    let url = target.url();
+    let add = ["monitor", "add", "api", "--http", &url];
+    up.cli().ok(&add);
+    let form = "/monitors/api/edit";
+    let shown = editor.look(form);
+    up.cli().ok(&["monitor", "edit", "api", "--every", "45s"]);
+    let late = editor.send_form(form, &shown, &[("quorum", "any")]);
+    assert_eq!(late.status, 409);
+    for change in [
+        "<span>45s</span> → <strong>30s</strong>",
+        "<span>majority</span> → <strong>any</strong>",
+    ] {
+        assert!(late.body.contains(change), "{change}: {}", late.body);
+    }
+    assert_eq!(value(&late, "quorum"), "any", "what was typed stays");
+    assert_eq!(editor.send_form(form, &late, &[]).status, 303);
+    let stored = up.cli().json(&["monitor", "show", "api"]);
+    assert_eq!(stored["interval_seconds"], 30);
+    // Too late with the same is no conflict.
+    assert_eq!(
+        editor.send_form(form, &shown, &[("quorum", "any")]).status,
+        303
+    );
+}
+
+#[test]
+fn a_monitor_is_tried_with_the_secrets_of_the_one_it_is_like_and_nothing_is_saved() {
+    let up = Up::start(&Options::new());
+    let target = Target::start();
+    target.behave(Behaviour::body("{\"status\":\"ok\"}"));
+    let editor = Visit::begin(&up, "editor");
+    let url = format!("{}?key={SECRET}", target.url());
+    up.cli()
+        .ok(&["monitor", "add", "api", "--http", &url, "--every", "1h"]);
+    let new = "/new/monitor/keyword";
+    let shown = editor.look("/monitors/api/duplicate");
+    let keyword = ("http.contains", "\"status\": \"ok\"");
+    let tried = editor.send_form(new, &shown, &[keyword, ("do", "try")]);
+    assert_eq!(tried.status, 200, "{}", tried.body);
+    assert_eq!(
+        tried.body.matches("<li class=\"down\">").count(),
+        REGIONS.len()
+    );
+    let offer = "name=\"instead\" value=\"$.status == &#34;ok&#34;\"";
+    assert_eq!(tried.body.matches(offer).count(), 1, "{}", tried.body);
+
+    let tried = editor.send_form(new, &tried, &[("instead", "$.status == \"ok\"")]);
+    assert_eq!(
+        tried.body.matches("<li class=\"up\">").count(),
+        REGIONS.len()
+    );
+    assert_eq!(value(&tried, "http.contains"), "");
+    assert_eq!(value(&tried, "http.json"), "$.status == \"ok\"");
+    assert!(!tried.body.contains(SECRET), "{}", tried.body);
+    assert_eq!(up.cli().rows(&["monitor", "list"]).len(), 1);
+}
+
+#[test]
+fn a_channel_shows_its_made_secret_once_and_is_not_removed_while_a_route_names_it() {
+    let up = Up::start(&Options::new());
+    let receiver = Receiver::start();
+    let editor = Visit::begin(&up, "editor");
+    let new = "/new/channel/webhook";
+    let url = receiver.url(SECRET);
+    let typed = [("name", "hook"), ("webhook.url", url.as_str())];
+    let made = editor.send_form(new, &editor.look(new), &typed);
+    assert_eq!(made.status, 200, "{}", made.body);
+    let (_, secret) = made.body.split_once("whsec_").expect("it shows the secret");
+    let secret: String = secret
+        .chars()
+        .take_while(char::is_ascii_alphanumeric)
+        .collect();
+    assert_eq!(secret.len(), 64);
+
+    let page = "/alerts/channels/hook";
+    let form = format!("{page}/edit");
+    let shown = editor.look(&form);
+    let renamed = editor.send_form(&form, &shown, &[("name", "ops")]);
+    assert_eq!(renamed.status, 303, "{}", renamed.body);
+    let page = "/alerts/channels/ops";
+    let late = editor.send_form(&format!("{page}/edit"), &shown, &[("name", "on-call")]);
+    assert_eq!(late.status, 409);
+    assert!(
+        late.body
+            .contains("<span>ops</span> → <strong>on-call</strong>"),
+        "{}",
+        late.body
+    );
+
+    let route = editor.look("/new/route");
+    let refused = editor.send_form(
+        "/new/route",
+        &route,
+        &[("name", "all"), ("then.after", "soon"), ("then.to", "ops")],
+    );
+    assert_eq!(refused.status, 422);
+    for wrong in ["to", "then"] {
+        assert!(
+            refused.body.contains(&format!("id=\"{wrong}-wrong\"")),
+            "{}",
+            refused.body
+        );
+    }
+    let id = up.cli().json(&["channel", "show", "ops"])["id"].clone();
+    let typed = [
+        ("name", "all"),
+        ("to", id.as_str().unwrap()),
+        ("severity", "critical"),
+    ];
+    let saved = editor.send_form("/new/route", &route, &typed);
+    assert_eq!(saved.status, 303, "{}", saved.body);
+
+    let remove = format!("{page}/remove");
+    let refused = editor.send(&remove, &[("sure", "yes")]);
+    assert_eq!(refused.status, 409);
+    assert!(refused.body.contains("route `all`"), "{}", refused.body);
+    let viewer = Visit::begin(&up, "viewer");
+    for path in [
+        "/alerts/channels",
+        page,
+        "/alerts/channels/ops/edit",
+        "/alerts/routing",
+    ] {
+        for visit in [&editor, &viewer] {
+            let shown = visit.look(path).body;
+            assert!(
+                !shown.contains(SECRET) && !shown.contains(&secret),
+                "{path}: {shown}"
+            );
+        }
+    }
+    assert_eq!(viewer.send(&remove, &[("sure", "yes")]).status, 403);
+    assert_eq!(
+        editor
+            .send("/alerts/routing/all/remove", &[("sure", "yes")])
+            .status,
+        303
+    );
+    assert_eq!(editor.send(&remove, &[("sure", "yes")]).status, 303);
+}

@@ -1,0 +1,251 @@
+//! Ports, certificates and gRPC services, watched at real servers: up, down, and too late.
+
+use std::fs;
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+
+use rcgen::date_time_ymd;
+use serde_json::Value;
+use tempfile::TempDir;
+use vigilmon_tests::application::Databases;
+use vigilmon_tests::authority::Authority;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::health::HealthServer;
+use vigilmon_tests::nginx::Nginx;
+use vigilmon_tests::ports;
+use vigilmon_tests::tls_server::TlsServer;
+
+use crate::scene::Scene;
+
+/// Adds a monitor that is checked each second, and waits until it is up.
+fn watch(scene: &Scene, name: &str, flags: &[&str]) {
+    let add = [
+        "monitor",
+        "add",
+        name,
+        "--every",
+        "1s",
+        "--timeout",
+        "900ms",
+    ];
+    scene.cli.ok(&[&add, flags].concat());
+    scene.wait_for_status(name, "up");
+}
+
+/// The code of why it is down, which all regions see when it is tried without saving.
+#[track_caller]
+fn why(cli: &Cli, flags: &[&str]) -> String {
+    let line = [&["monitor", "check", "-o", "json"], flags].concat();
+    let done = cli.run(&line);
+    assert_eq!(done.code, 1, "{done:#?}");
+    let rows: Vec<Value> = serde_json::from_str(&done.out).unwrap();
+    let codes: Vec<&str> = rows
+        .iter()
+        .map(|row| row["reason"]["code"].as_str().unwrap())
+        .collect();
+    assert!(codes.iter().all(|code| *code == codes[0]), "{done:#?}");
+    codes[0].to_owned()
+}
+
+fn opened_for(scene: &Scene, name: &str) -> String {
+    let opened = scene.wait_for("incident.opened", name);
+    let code = opened.body["data"]["reason"]["code"].as_str();
+    code.unwrap().to_owned()
+}
+
+#[test]
+fn databases_are_watched_by_their_ports_from_flags_and_from_files() {
+    let mut databases = Databases::start();
+    let scene = Scene::start();
+    // As applications have them, with more than the address.
+    let (redis, postgres) = (databases.redis.url(), databases.postgres.url());
+    let ping = ["--send", r"PING\r\n", "--expect", "+PONG"];
+    watch(&scene, "cache", &[&["--tcp", &redis], &ping[..]].concat());
+    watch(&scene, "db", &["--tcp", &postgres]);
+    let file = format!(
+        "monitors:\n- name: cache file\n  every: 1s\n  tcp: {{address: '{redis}', send: \"PING\\r\\n\", \
+         expect: '+PONG\\r\\n', max_latency: 800ms}}\n"
+    );
+    fs::write(scene.up.folder().join("tcp.yaml"), file).unwrap();
+    scene.cli.ok(&["apply", "-f", "tcp.yaml"]);
+    scene.wait_for_status("cache file", "up");
+    let again = scene.cli.ok(&["apply", "-f", "tcp.yaml"]);
+    assert_eq!(again, "no changes\n");
+    let shown = scene.monitor("cache");
+    assert_eq!(shown["kind"], "tcp");
+    assert_eq!(shown["tcp"]["expect"], "+PONG");
+    assert!(!shown.to_string().contains("PING"), "{shown}");
+
+    databases.redis.stop();
+    databases.postgres.stop();
+    for name in ["cache", "cache file", "db"] {
+        assert_eq!(opened_for(&scene, name), "tcp_refused");
+    }
+    databases.redis.start_again();
+    databases.postgres.start_again();
+    for name in ["cache", "cache file", "db"] {
+        scene.wait_for("incident.resolved", name);
+    }
+
+    // What it expects now, Redis never says.
+    let edit = ["monitor", "edit", "cache", "--expect", "220 "];
+    scene
+        .cli
+        .ok(&[&edit[..], &["--max-latency", "700ms"]].concat());
+    scene.wait_for_status("cache", "down");
+    assert_eq!(scene.monitor("cache")["tcp"]["max_latency_ms"], 700);
+}
+
+#[test]
+fn certificates_are_watched_at_servers_of_any_protocol() {
+    let folder = TempDir::new().unwrap();
+    let sub = |name: &str| {
+        let path = folder.path().join(name);
+        fs::create_dir(&path).unwrap();
+        path
+    };
+    let authority = Authority::new();
+    let trusted = folder.path().join("ca.pem");
+    fs::write(&trusted, authority.pem()).unwrap();
+    let good = authority.issue(&sub("good"), |_| {});
+    let expired = authority.issue(&sub("expired"), |certificate| {
+        certificate.not_after = date_time_ymd(2020, 3, 1);
+    });
+    let trusted = trusted.to_str().unwrap().to_owned();
+    let scene = Scene::start_with(|options, _| options.env("SSL_CERT_FILE", &trusted));
+
+    // nginx runs as nobody, and the folders of tests are their own.
+    let all = fs::Permissions::from_mode(0o755);
+    fs::set_permissions(folder.path(), all).unwrap();
+    let (plain, web) = (ports::free(), ports::free());
+    let [certificate, key] = good.each_ref().map(|file| file.display());
+    let tls = format!(
+        "listen 127.0.0.1:{web} ssl;\nssl_certificate {certificate};\nssl_certificate_key {key};"
+    );
+    let _nginx = Nginx::start(plain, &tls);
+    let mut openssl = TlsServer::start(&good);
+    let at = |port: u16| format!("localhost:{port}");
+    watch(&scene, "web", &["--tls", &at(web)]);
+    watch(&scene, "other", &["--tls", &at(openssl.port())]);
+    let reversed = ["--over-tls", "--send", r"abc\n", "--expect", "cba"];
+    let other = at(openssl.port());
+    watch(
+        &scene,
+        "answer",
+        &[&["--tcp", &other], &reversed[..]].concat(),
+    );
+
+    // Every kind over TLS tells the certificate's dates, by which people are warned.
+    for name in ["web", "other", "answer"] {
+        let left = scene.monitor(name)["certificate"]["days_left"].as_u64();
+        assert!(left.is_some_and(|days| days > 300), "{name}: {left:?}");
+    }
+
+    openssl.stop();
+    for name in ["other", "answer"] {
+        assert_eq!(opened_for(&scene, name), "tcp_refused");
+    }
+    let old = TlsServer::start(&expired);
+    assert_eq!(why(&scene.cli, &["--tls", &at(old.port())]), "tls_expired");
+    assert_eq!(why(&scene.cli, &["--tls", &at(plain)]), "tls_handshake");
+    let any = ["monitor", "check", "--tls", &at(old.port()), "--insecure"];
+    scene.cli.ok(&any);
+}
+
+#[test]
+fn grpc_servers_are_up_while_they_say_that_they_serve() {
+    let folder = TempDir::new().unwrap();
+    let authority = Authority::new();
+    let identity = authority.issue(folder.path(), |_| {});
+    let plain = HealthServer::start(None);
+    let over_tls = HealthServer::start(Some(&identity));
+    let scene = Scene::start();
+    let at = |server: &HealthServer| format!("localhost:{}", server.port());
+    watch(&scene, "shop", &["--grpc", &at(&plain)]);
+    watch(
+        &scene,
+        "cart",
+        &["--grpc", &at(&plain), "--service", "shop.v1.Cart"],
+    );
+    fs::write(scene.up.folder().join("ca.pem"), authority.pem()).unwrap();
+    let file = format!(
+        "monitors:\n- name: secured\n  every: 1s\n  grpc: {{address: '{}', over_tls: true, tls_ca: ca.pem}}\n",
+        at(&over_tls)
+    );
+    fs::write(scene.up.folder().join("grpc.yaml"), file).unwrap();
+    scene.cli.ok(&["apply", "-f", "grpc.yaml"]);
+    scene.wait_for_status("secured", "up");
+
+    plain.serve(false);
+    for name in ["shop", "cart"] {
+        assert_eq!(opened_for(&scene, name), "grpc_status");
+    }
+    plain.serve(true);
+    for name in ["shop", "cart"] {
+        scene.wait_for("incident.resolved", name);
+    }
+    let unknown = ["--grpc", &at(&plain), "--service", "shop.v1.Till"];
+    assert_eq!(why(&scene.cli, &unknown), "grpc_status");
+    over_tls.serve(false);
+    assert_eq!(opened_for(&scene, "secured"), "grpc_status");
+    let untrusted = ["--grpc", &at(&over_tls), "--over-tls"];
+    assert_eq!(why(&scene.cli, &untrusted), "tls_untrusted");
+}
+
+#[test]
+fn a_server_that_says_nothing_is_too_late_for_every_kind() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let scene = Scene::start();
+    for flags in [
+        &["--tcp", &address, "--expect", "220"][..],
+        &["--tls", &address],
+        &["--grpc", &address],
+    ] {
+        let flags = [flags, &["--timeout", "1s"]].concat();
+        assert_eq!(why(&scene.cli, &flags), "timeout", "{flags:?}");
+    }
+    // A connection is all that is wanted of it.
+    scene.cli.ok(&["monitor", "check", "--tcp", &address]);
+}
+
+#[test]
+fn flags_of_another_kind_are_refused_together_with_all_that_is_wrong() {
+    let scene = Scene::start();
+    let refused = |line: &[&str]| {
+        let done = scene.cli.run(line);
+        assert_ne!(done.code, 0, "{done:#?}");
+        done.err
+    };
+    let all = refused(&[
+        "monitor",
+        "add",
+        "db",
+        "--tcp",
+        "db",
+        "--method",
+        "GET",
+        "--send",
+        r"\q",
+        "--timeout",
+        "1ms",
+    ]);
+    for said in [
+        "--tcp",
+        "--method",
+        "--send",
+        "--timeout",
+        "it goes with --http",
+    ] {
+        assert!(all.contains(said), "{said}: {all}");
+    }
+    assert!(refused(&["monitor", "add", "db"]).contains("--grpc"));
+    let two = ["monitor", "add", "db", "--tcp", "db:1", "--tls", "db:1"];
+    assert!(refused(&two).contains("cannot be used with"));
+    let both = ["monitor", "check", "witness", "--tcp", "db:1"];
+    assert!(refused(&both).contains("two things to check"));
+    // The monitor is one of HTTP, which no flag says.
+    let edit = ["monitor", "edit", "witness", "--service", "a"];
+    assert!(refused(&edit).contains("an HTTP check has no such option"));
+    assert_eq!(scene.cli.rows(&["monitor", "list"]).len(), 1);
+}

@@ -1,0 +1,202 @@
+//! Hosts that answer pings, on machines of their own: what an agent may do there, and what gets lost on the way.
+
+use std::ffi::OsString;
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::network::Network;
+use vigilmon_tests::process::Process;
+use vigilmon_tests::up::{Options, launch_in};
+use vigilmon_tests::wait;
+
+use crate::scene::SOON;
+
+const REGION: &str = "us-east";
+/// Where Vigilmon runs, and what it pings.
+const MACHINES: [&str; 2] = ["vigilmon", "host"];
+const HOST: &str = "10.77.0.2";
+
+/// `vigilmon up` on a machine of its own.
+struct Machine {
+    // Dropped in this order: the process first, then its folder.
+    _process: Process,
+    folder: TempDir,
+    within: Vec<OsString>,
+}
+
+impl Machine {
+    /// Starts it there, below the program `limits` where there is one.
+    fn start(network: &Network, limits: &[&str]) -> Self {
+        let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
+        let within = network.enter(MACHINES[0]);
+        let limited: Vec<OsString> = within
+            .iter()
+            .cloned()
+            .chain(limits.iter().map(OsString::from))
+            .collect();
+        let options = Options::new().args(&["--regions", REGION]).within(&limited);
+        let mut process = launch_in(folder.path(), &options);
+        let context = folder.path().join("data/context.toml");
+        wait::until_true("it made a context", SOON, || {
+            process.must_run();
+            context.exists()
+        });
+        let machine = Self {
+            _process: process,
+            folder,
+            within,
+        };
+        wait::until_a_command_says("its agent is there", SOON, || {
+            let done = machine.cli().run(&["agent", "list", "-o", "json"]);
+            done.out.contains("\"connected\"")
+        });
+        machine
+    }
+
+    fn cli(&self) -> Cli {
+        let context = self.folder.path().join("data/context.toml");
+        Cli::new(&context, self.folder.path()).within(&self.within)
+    }
+
+    /// What one check on demand sees: the outcome, and its reason's code and text.
+    #[track_caller]
+    fn check(&self, flags: &[&str]) -> (String, String, String) {
+        let done = self
+            .cli()
+            .run(&[&["monitor", "check", "-o", "json"], flags].concat());
+        let rows: Value =
+            serde_json::from_str(&done.out).unwrap_or_else(|e| panic!("{e}: {done:#?}"));
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let reason = &rows[0]["reason"];
+        (
+            text(&rows[0]["outcome"]),
+            text(&reason["code"]),
+            text(&reason["text"]),
+        )
+    }
+}
+
+/// Runs a command on a machine.
+#[track_caller]
+fn run(network: &Network, machine: &str, command: &[&str]) {
+    let words = network.enter(machine);
+    let done = Command::new(&words[0])
+        .args(&words[1..])
+        .args(command)
+        .output();
+    let done = done.unwrap();
+    assert!(done.status.success(), "{command:?}: {done:?}");
+}
+
+/// Lets a machine drop the requests for which this holds, and only those.
+#[track_caller]
+fn drop_requests(network: &Network, which: &str) {
+    let rules = format!(
+        "flush ruleset
+         table inet loss {{
+             chain input {{
+                 type filter hook input priority 0;
+                 icmp type echo-request {which} drop
+             }}
+         }}"
+    );
+    run(
+        network,
+        MACHINES[1],
+        &["sh", "-c", &format!("echo '{rules}' | nft -f -")],
+    );
+}
+
+#[test]
+fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
+    let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
+    let network = Network::of(&MACHINES, &folder.path().join("log"));
+    let machine = Machine::start(&network, &[]);
+    let ping = ["--ping", HOST, "--timeout", "2s"];
+    assert_eq!(machine.check(&ping).0, "up");
+
+    // Of three packets in a row exactly one meets a counter's first of three numbers.
+    drop_requests(&network, "numgen inc mod 3 0");
+    assert_eq!(machine.check(&ping).0, "up");
+    let strict = [&ping[..], &["--max-loss", "30%"]].concat();
+    let lost = |text: &str| ("down".to_owned(), "ping_loss".to_owned(), text.to_owned());
+    assert_eq!(machine.check(&strict), lost("1 of 3 packets lost"));
+    drop_requests(&network, "numgen inc mod 3 < 2");
+    assert_eq!(machine.check(&ping), lost("2 of 3 packets lost"));
+    assert_eq!(
+        machine
+            .check(&[&ping[..], &["--max-loss", "67%"]].concat())
+            .0,
+        "up"
+    );
+    drop_requests(&network, "");
+    let (_, code, text) = machine.check(&ping);
+    assert_eq!(
+        (code.as_str(), text.as_str()),
+        ("timeout", "timeout after 2s without a reply to 3 packets")
+    );
+
+    // From a file, as a monitor that goes on.
+    let cli = machine.cli();
+    let file = folder.path().join("ping.yaml");
+    let monitor = format!(
+        "monitors:\n  - {{name: host, every: 1s, ping: {{host: {HOST}, packets: 2, max_loss: 0}}}}\n"
+    );
+    std::fs::write(&file, monitor).unwrap();
+    let apply = ["apply", "-f", file.to_str().unwrap()];
+    cli.ok(&apply);
+    assert_eq!(cli.ok(&apply).trim(), "no changes");
+    let wait_for = |status: &str| {
+        wait::until_a_command_says(&format!("the host is {status}"), SOON, || {
+            cli.json(&["monitor", "show", "host"])["status"] == status
+        });
+    };
+    wait_for("down");
+    run(&network, MACHINES[1], &["nft", "flush", "ruleset"]);
+    wait_for("up");
+}
+
+#[test]
+fn an_agent_that_may_not_ping_gets_no_such_monitors() {
+    let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
+    let network = Network::of(&MACHINES, &folder.path().join("log"));
+    let no_raw_sockets = [
+        "setpriv",
+        "--bounding-set=-net_raw",
+        "--inh-caps=-net_raw",
+        "--",
+    ];
+    let own = [["--ping", "127.0.0.1"], ["--ping", "::1"]];
+
+    let machine = Machine::start(&network, &no_raw_sockets);
+    let cli = machine.cli();
+    let added = cli.run(&["monitor", "add", "host", "--ping", HOST]);
+    assert_eq!(added.code, 0, "{added:#?}");
+    assert!(added.err.contains(REGION), "{added:#?}");
+    wait::until_a_command_says("the region abstains", SOON, || {
+        let host = cli.json(&["monitor", "show", "host"]);
+        host["regions"][0]["reason"]["code"] == "agent_capability"
+    });
+    for ping in own {
+        assert_ne!(machine.check(&ping).0, "down");
+    }
+    drop(machine);
+
+    // With raw sockets.
+    let machine = Machine::start(&network, &[]);
+    for ping in own {
+        assert_eq!(machine.check(&ping).0, "up", "{ping:?}");
+    }
+    drop(machine);
+
+    // With datagram sockets, which its group may use from now on.
+    // Who runs the tests is root there.
+    let allow = "echo '0 0' >/proc/sys/net/ipv4/ping_group_range";
+    run(&network, MACHINES[0], &["sh", "-c", allow]);
+    let machine = Machine::start(&network, &no_raw_sockets);
+    for ping in own {
+        assert_eq!(machine.check(&ping).0, "up", "{ping:?}");
+    }
+}

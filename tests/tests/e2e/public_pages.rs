@@ -1,0 +1,194 @@
+//! Status pages as their readers, proxies and machines meet them.
+
+use std::time::{Duration, Instant};
+
+use http::Method;
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use vigilmon_tests::background::{ask, get, wait_for};
+use vigilmon_tests::crowd::Crowd;
+use vigilmon_tests::nginx::Nginx;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::{docs, ports, wait};
+
+const SOON: Duration = Duration::from_secs(20);
+const READERS: usize = 1_500;
+const JOBS: usize = 20;
+const HOST: &str = "status.example.com";
+
+/// Applies a configuration.
+fn apply(up: &Up, text: &str) {
+    let file = up.folder().join("vigilmon.yaml");
+    std::fs::write(&file, text).unwrap();
+    up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
+}
+
+/// Somebody who looks again and again, and keeps the connection as browsers do; how many pages came.
+async fn read(address: String, path: &'static str, until: Instant) -> Result<usize, String> {
+    let mut pages = 0;
+    let mut kept = None;
+    while Instant::now() < until {
+        let mut stream = match kept.take() {
+            Some(stream) => stream,
+            None => {
+                let stream = TcpStream::connect(&address).await;
+                BufReader::new(stream.map_err(|error| error.to_string())?)
+            }
+        };
+        let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\n\r\n");
+        let sent = stream.write_all(request.as_bytes()).await;
+        sent.map_err(|error| error.to_string())?;
+        let (mut length, mut closes, mut line) = (0, false, String::new());
+        loop {
+            line.clear();
+            let read = stream.read_line(&mut line).await;
+            if read.map_err(|error| error.to_string())? == 0 {
+                return Err("cut off".to_owned());
+            }
+            let line = line.trim().to_ascii_lowercase();
+            if line.starts_with("http/1.1") && !line.contains(" 200") {
+                return Err(line);
+            }
+            match line.split_once(": ") {
+                Some(("content-length", number)) => length = number.parse().unwrap(),
+                Some(("connection", "close")) => closes = true,
+                Some(_) => {}
+                None if line.is_empty() => break,
+                None => {}
+            }
+        }
+        let mut body = vec![0; length];
+        let read = stream.read_exact(&mut body).await;
+        read.map_err(|error| error.to_string())?;
+        pages += 1;
+        kept = (!closes).then_some(stream);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    Ok(pages)
+}
+
+#[test]
+fn a_crowd_of_readers_costs_no_job_its_ping() {
+    let up = Up::start(&Options::new());
+    let names: Vec<String> = (0..JOBS).map(|number| format!("job-{number}")).collect();
+    let jobs: Vec<_> = names
+        .iter()
+        .map(|name| json!({ "name": name, "every": "3s" }))
+        .collect();
+    let pages = json!([{ "name": "acme", "title": "Acme", "monitors": names }]);
+    let configuration = json!({ "heartbeats": jobs, "status_pages": pages });
+    apply(&up, &configuration.to_string());
+    let url = |name: &String| {
+        let shown = up.cli().json(&["heartbeat", "show", name]);
+        shown["ping_url"].as_str().unwrap().to_owned()
+    };
+    let urls: Vec<String> = names.iter().map(url).collect();
+    let crowd = Crowd::start(&urls, Duration::from_millis(500));
+    wait::until_true("all have pinged", SOON, || {
+        crowd.seen().iter().all(|seen| !seen.answered.is_empty())
+    });
+
+    let address = up.url("").replace("http://", "");
+    let until = Instant::now() + Duration::from_secs(10);
+    let pages = wait_for(async {
+        let mut readers = JoinSet::new();
+        for _ in 0..READERS {
+            readers.spawn(read(address.clone(), "/status/acme", until));
+        }
+        readers.join_all().await
+    });
+    let pages: Vec<usize> = pages.into_iter().map(|read| read.unwrap()).collect();
+    let _quiet = crowd.pause();
+    let seen = crowd.seen();
+    let slowest = seen.iter().map(|seen| seen.slowest).max().unwrap();
+    println!(
+        "{} pages for {READERS} readers; {} pings, the slowest answered in {slowest:?}",
+        pages.iter().sum::<usize>(),
+        crowd.answered()
+    );
+    assert!(pages.iter().all(|pages| *pages > 0));
+    for seen in &seen {
+        let all: Vec<u64> = (1..=seen.sent).collect();
+        assert_eq!(seen.answered, all, "{:?}", seen.refused);
+    }
+    assert_eq!(up.cli().rows(&["incident", "list"]), [json!(null); 0]);
+}
+
+#[test]
+fn a_host_name_of_a_page_shows_nothing_else_of_vigilmon_signed_in_or_not() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let page = format!(
+        "status_pages:\n  - {{name: acme, title: Acme, monitors: [demo-api], host: {HOST}}}\n"
+    );
+    apply(&up, &page);
+    let context = std::fs::read_to_string(up.data().join("context.toml")).unwrap();
+    let token = context.split('"').find(|part| part.starts_with("vtk_"));
+    let token = format!("Bearer {}", token.unwrap());
+    let ask = |host: &str, method: Method, path: &str| {
+        let headers = [("host", host), ("authorization", token.as_str())];
+        ask(method, &up.url(path), &headers).unwrap()
+    };
+    let page = ask(HOST, Method::GET, "/");
+    assert_eq!(page.status, 200);
+    assert!(page.body.contains("Acme") && !page.body.contains("/health"));
+    assert_eq!(ask(HOST, Method::GET, "/health/live").status, 200);
+    let own = up.url("").replace("http://", "");
+    for path in [
+        "/metrics",
+        "/health/ready",
+        "/status/acme",
+        "/monitors/demo-api",
+        "/heartbeats",
+        "/incidents",
+        "/agents",
+        "/alerts/channels",
+        "/sign-in",
+        "/demo",
+        "/demo/state",
+        "/assets/pages.js",
+        "/ping/nothing",
+    ] {
+        assert_eq!(ask(HOST, Method::GET, path).status, 404, "{path}");
+        let own = ask(&own, Method::GET, path);
+        let is_ours = own.status != 404 || path == "/ping/nothing";
+        assert!(is_ours, "{path} is no path of Vigilmon's: {}", own.status);
+    }
+    assert_eq!(ask(HOST, Method::POST, "/sign-in").status, 405);
+}
+
+#[test]
+fn nginx_keeps_the_page_for_a_crowd_and_soon_has_the_next_one() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    apply(
+        &up,
+        "status_pages:\n  - {name: acme, title: Acme, monitors: [demo-api]}\n",
+    );
+    let blocks = docs::blocks("status-pages.md", "nginx");
+    let [cache, location] = blocks.as_slice() else {
+        panic!("other blocks than expected: {blocks:#?}");
+    };
+    let port = ports::free();
+    let cache = cache.replace("/var/cache/nginx/status", "kept");
+    let location = location.replace("http://127.0.0.1:8440", &up.url(""));
+    let location = location.replace("}", "add_header x-cached $upstream_cache_status;\n}");
+    let _nginx = Nginx::start_with(port, &cache, &location);
+    let url = format!("http://127.0.0.1:{port}/status/acme");
+    let was_kept = || {
+        let answer = get(&url).unwrap();
+        assert_eq!(answer.status, 200);
+        answer.headers["x-cached"] == "HIT"
+    };
+    let kept = (0..200).filter(|_| was_kept()).count();
+    println!("{kept} of 200 pages came from nginx");
+    assert!(kept > 150, "{kept}");
+
+    apply(
+        &up,
+        "status_pages:\n  - {name: acme, title: Acme Cloud, monitors: [demo-api]}\n",
+    );
+    wait::until_true("nginx has the new page", SOON, || {
+        get(&url).unwrap().body.contains("Acme Cloud")
+    });
+}

@@ -1,0 +1,330 @@
+//! Status pages from the command line, from files and from backups.
+
+use std::fs;
+use std::io::Write as _;
+use std::process::Stdio;
+
+use serde_json::{Value, json};
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::target::Target;
+use vigilmon_tests::up::{Options, Up};
+
+use crate::backups::restore;
+
+const SVG: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 1 1\"/>";
+
+/// A coordinator with two monitors of a site, and a heartbeat.
+fn start() -> (Up, Cli, Target) {
+    let up = Up::start(&Options::new().args(&["--regions", "us-east"]));
+    let (cli, site) = (up.cli(), Target::start());
+    for name in ["api", "shop"] {
+        cli.ok(&["monitor", "add", name, "--http", &site.url()]);
+    }
+    cli.ok(&["heartbeat", "add", "nightly", "--every", "25h"]);
+    fs::write(up.folder().join("logo.svg"), SVG).unwrap();
+    (up, cli, site)
+}
+
+/// A page without what another coordinator gives it anew.
+fn lasting(cli: &Cli, name: &str) -> Value {
+    let mut page = cli.json(&["status-page", "show", name]);
+    for own in ["id", "url", "created_at", "etag"] {
+        let given = page.as_object_mut().unwrap().remove(own);
+        assert!(given.is_some_and(|value| value.is_string()), "{own}");
+    }
+    page
+}
+
+#[test]
+fn a_page_is_made_changed_and_removed_by_flags() {
+    let (up, cli, _site) = start();
+    let add = |more: &[&str]| {
+        let add = [
+            "status-page",
+            "add",
+            "acme",
+            "--title",
+            "Acme",
+            "--monitors",
+        ];
+        cli.run(&[&add[..], more].concat())
+    };
+    let refused = add(&[
+        "api,ghost,Core/spectre=Ghost",
+        "--logo",
+        "none.png",
+        "--accent",
+        "red",
+    ]);
+    assert_eq!(
+        (refused.code, refused.out.as_str()),
+        (1, ""),
+        "{refused:#?}"
+    );
+    for said in [
+        "--monitors: there is no monitor or heartbeat `ghost`",
+        "--monitors: there is no monitor or heartbeat `spectre`",
+        "--logo: none.png cannot be read",
+        "--accent: `red` is no colour",
+    ] {
+        assert!(refused.err.contains(said), "{said}: {refused:#?}");
+    }
+
+    let shown = "Core/api=Public API,Core/shop,nightly";
+    let made = add(&[
+        shown,
+        "--logo",
+        "logo.svg",
+        "--accent",
+        "#1F5F8B",
+        "--language",
+        "de",
+    ]);
+    let url = up.url("/status/acme");
+    assert_eq!(
+        (made.code, made.out),
+        (0, format!("{url}\n")),
+        "{}",
+        made.err
+    );
+    let expected = json!({
+        "name": "acme",
+        "title": "Acme",
+        "entries": [
+            { "group": "Core", "name": "Public API", "monitor": "api" },
+            { "group": "Core", "name": "shop", "monitor": "shop" },
+            { "group": null, "name": "nightly", "monitor": "nightly" },
+        ],
+        "logo": { "media_type": "image/svg+xml", "bytes": SVG.len() },
+        "accent": "#1f5f8b",
+        "language": "de",
+        "host": null,
+        "posts": [],
+    });
+    assert_eq!(lasting(&cli, "acme"), expected);
+
+    cli.ok(&["monitor", "remove", "api"]);
+    cli.ok(&[
+        "status-page",
+        "edit",
+        "acme",
+        "--logo",
+        "",
+        "--title",
+        "Acme Inc.",
+    ]);
+    let edited = lasting(&cli, "acme");
+    assert_eq!(edited["entries"].as_array().unwrap().len(), 2, "{edited}");
+    assert_eq!(
+        (&edited["logo"], &edited["accent"]),
+        (&Value::Null, &json!("#1f5f8b"))
+    );
+    let renamed = cli.ok(&["status-page", "edit", "acme", "--rename", "acme-inc"]);
+    assert!(renamed.contains("/status/acme-inc"), "{renamed}");
+    let gone = cli.run(&["status-page", "show", "acme"]);
+    assert_eq!(gone.code, 3, "{gone:#?}");
+
+    cli.ok(&["monitor", "remove", "shop"]);
+    cli.ok(&["heartbeat", "remove", "nightly"]);
+    let doctor = cli.run(&["doctor"]).out;
+    assert!(
+        doctor.contains("status page acme-inc shows nothing any more"),
+        "{doctor}"
+    );
+    cli.ok(&["status-page", "remove", "acme-inc"]);
+    assert_eq!(cli.rows(&["status-page", "list"]), [""; 0]);
+}
+
+#[test]
+fn posts_are_written_as_texts_from_files_and_from_other_programs() {
+    let (up, cli, _site) = start();
+    cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "api",
+    ]);
+    let post = ["status-page", "post", "acme"];
+    let said = cli.ok(&[
+        &post[..],
+        &["--status", "Investigating", "--text", "We look."],
+    ]
+    .concat());
+    assert_eq!(said, "post 1 on acme: investigating\n");
+    let long =
+        "It was a cable, as https://example.com/a says.\n\n".to_owned() + &"word ".repeat(60);
+    fs::write(up.folder().join("post.txt"), &long).unwrap();
+    cli.ok(&[
+        &post[..],
+        &["--status", "identified", "--text", "@post.txt"],
+    ]
+    .concat());
+    let piped = [&post[..], &["--status", "resolved", "--text", "-"]].concat();
+    let mut piped = cli.command(&piped);
+    let mut piped = piped
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    piped
+        .stdin
+        .take()
+        .unwrap()
+        .write_all("@all: es läuft\n".as_bytes())
+        .unwrap();
+    assert!(piped.wait().unwrap().success());
+
+    let shown = cli.ok(&["status-page", "show", "acme"]);
+    assert!(
+        shown.lines().all(|line| line.chars().count() <= 80),
+        "{shown}"
+    );
+    assert!(shown.contains("\n         @all: es läuft\n"), "{shown}");
+    let removed = cli.ok(&[&post[..], &["--remove", "1"]].concat());
+    assert_eq!(removed, "removed post 1 of acme\n");
+    let posts = &lasting(&cli, "acme")["posts"];
+    let texts: Vec<_> = posts
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| &one["text"])
+        .collect();
+    assert_eq!(texts, ["@all: es läuft", long.trim()]);
+
+    for (wrong, code, said) in [
+        (
+            &["--status", "fine", "--text", "x"][..],
+            2,
+            "[possible values: ",
+        ),
+        (&["--status", "resolved"], 2, "--text"),
+        (
+            &["--status", "resolved", "--text", ""],
+            1,
+            "--text: is empty",
+        ),
+        (
+            &["--status", "resolved", "--text", "@all"],
+            1,
+            "goes through --text -",
+        ),
+        (&["--remove", "7"], 3, "`7`"),
+    ] {
+        let refused = cli.run(&[&post[..], wrong].concat());
+        assert_eq!(refused.code, code, "{refused:#?}");
+        assert!(refused.err.contains(said), "{refused:#?}");
+    }
+}
+
+#[test]
+fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
+    let (up, cli, _site) = start();
+    fs::create_dir(up.folder().join("conf")).unwrap();
+    fs::write(up.folder().join("conf/brand.svg"), SVG).unwrap();
+    let write = |text: &str| fs::write(up.folder().join("conf/pages.yaml"), text).unwrap();
+    let page = "status_pages:
+  - name: acme
+    title: Acme
+    monitors: [\"Core/api=Public API\", shop]
+    logo: brand.svg
+    accent: \"#1f5f8b\"
+    language: fr
+    host: status.example.com
+";
+    write(
+        &page
+            .replace("shop]", "shpo]")
+            .replace("brand.svg", "brand.png"),
+    );
+    let refused = cli.run(&["apply", "-f", "conf"]);
+    assert_eq!(refused.code, 1, "{refused:#?}");
+    for said in [
+        "conf/pages.yaml:4:39: status page acme: monitors: there is no monitor or heartbeat `shpo`",
+        "conf/pages.yaml:5:11: status page acme: logo: brand.png cannot be read",
+    ] {
+        assert!(refused.err.contains(said), "{said}: {refused:#?}");
+    }
+
+    write(page);
+    let applied = cli.run(&["apply", "-f", "conf"]);
+    assert!(
+        applied.out.starts_with("+ status page acme\n"),
+        "{applied:#?}"
+    );
+    assert!(
+        applied.err.contains("vigilmon status-page list"),
+        "{applied:#?}"
+    );
+    assert_eq!(cli.ok(&["apply", "-f", "conf"]), "no changes\n");
+    fs::write(
+        up.folder().join("conf/brand.svg"),
+        SVG.replace("0 0 1 1", "0 0 2 2"),
+    )
+    .unwrap();
+    let changed = cli.ok(&["apply", "-f", "conf"]);
+    assert!(
+        changed.contains("~ status page acme: logo image/svg+xml "),
+        "{changed}"
+    );
+
+    let other = Up::start(&Options::new().args(&["--regions", "us-east"]));
+    let export = other.folder().join("export.yaml");
+    cli.ok(&["export", "--to", export.to_str().unwrap()]);
+    other.cli().ok(&["apply", "-f", "export.yaml"]);
+    assert_eq!(
+        other.cli().ok(&["apply", "-f", "export.yaml"]),
+        "no changes\n"
+    );
+    assert_eq!(lasting(&other.cli(), "acme"), lasting(&cli, "acme"));
+    let logo = |cli: &Cli| cli.json(&["export"])["status_pages"][0]["logo"].clone();
+    assert!(logo(&cli).is_string());
+    assert_eq!(logo(&other.cli()), logo(&cli));
+}
+
+#[test]
+fn a_backup_brings_pages_back_with_their_posts() {
+    let (up, cli, _site) = start();
+    let add = ["status-page", "add", "acme", "--title", "Acme"];
+    cli.ok(&[
+        &add[..],
+        &["--monitors", "api,nightly", "--logo", "logo.svg"],
+    ]
+    .concat());
+    for (status, text) in [("investigating", "We look."), ("resolved", "Done.")] {
+        cli.ok(&[
+            "status-page",
+            "post",
+            "acme",
+            "--status",
+            status,
+            "--text",
+            text,
+        ]);
+    }
+    let before = cli.json(&["status-page", "show", "acme"]);
+    assert_eq!(before["posts"].as_array().unwrap().len(), 2);
+    let into = tempfile::tempdir().unwrap();
+    let file = into.path().join("backup");
+    cli.ok(&["backup", file.to_str().unwrap()]);
+    let (code, said) = restore(&file, &into.path().join("data"), Some(&up.data()));
+    assert!(code == 0 && said.contains(" 1 status page "), "{said}");
+
+    let restored = Up::start_in(into, &Options::new().args(&["--regions", "us-east"]));
+    let mut after = restored.cli().json(&["status-page", "show", "acme"]);
+    assert_eq!(after["url"], restored.url("/status/acme"));
+    after["url"] = before["url"].clone();
+    assert_eq!(after, before);
+    let post = [
+        "status-page",
+        "post",
+        "acme",
+        "--status",
+        "resolved",
+        "--text",
+        "x",
+    ];
+    assert_eq!(restored.cli().json(&post)["number"], 3);
+}

@@ -1,0 +1,123 @@
+//! Uptime is what a site itself says of its outage, and nothing is claimed of the time in which the
+//! coordinator was away.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use http::HeaderMap;
+use serde_json::Value;
+use tempfile::TempDir;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::{background, ports, programs, wait};
+
+use crate::scene::{SOON, close};
+
+/// For how long the site is away.
+const AWAY: &[u8] = b"5";
+/// What lies between the log of a site and the check that it answers.
+const SLACK: Duration = Duration::from_secs(1);
+const MINUTE: u64 = 60;
+
+/// A site that logs what it answers.
+struct Site {
+    server: Process,
+    url: String,
+    _folder: TempDir,
+}
+
+impl Site {
+    fn start() -> Self {
+        let folder = TempDir::new().unwrap();
+        let port = ports::free();
+        let mut server = Plan::new(programs::python("python"))
+            .args([programs::tests().join("apps/deployed/server.py")])
+            .args([port.to_string()])
+            .start(&folder.path().join("log"));
+        wait::until_true("the site listens", SOON, || {
+            server.must_run();
+            server.log().contains("listening")
+        });
+        Self {
+            server,
+            url: format!("http://127.0.0.1:{port}"),
+            _folder: folder,
+        }
+    }
+
+    /// From the first answer that it was away to the first that it was back.
+    fn outage(&self) -> Option<Duration> {
+        let log = self.server.log();
+        let answers = log.lines().filter_map(|line| line.split_once(' '));
+        let at = |time: &str| Duration::from_secs_f64(time.parse().unwrap());
+        let mut since = answers.skip_while(|(_, status)| *status != "503");
+        let (began, _) = since.next()?;
+        let (ended, _) = since.find(|(_, status)| *status == "200")?;
+        Some(at(ended) - at(began))
+    }
+}
+
+/// The only row of `vigilmon uptime site`.
+fn uptime(cli: &Cli) -> Value {
+    cli.rows(&["uptime", "site"]).remove(0)
+}
+
+fn seconds(value: &Value) -> Duration {
+    Duration::from_secs_f64(value.as_f64().unwrap())
+}
+
+#[test]
+fn uptime_is_the_outage_that_a_site_logged_and_a_restart_leaves_a_gap() {
+    let site = Site::start();
+    let mut up = Up::start(&Options::new());
+    let cli = up.cli();
+    let add = ["monitor", "add", "site", "--http", &site.url];
+    cli.ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
+    let is = |status: &str| {
+        wait::until_a_command_says(&format!("the site is {status}"), SOON, || {
+            cli.json(&["monitor", "show", "site"])["status"] == status
+        });
+    };
+    is("up");
+
+    let deployed =
+        background::post(&format!("{}/deploy", site.url), &HeaderMap::new(), AWAY).unwrap();
+    assert_eq!(deployed.status, 202);
+    is("down");
+    is("up");
+    let incident = cli.rows(&["incident", "list"]).remove(0);
+    let before = uptime(&cli);
+    assert_eq!(before["down_seconds"], incident["duration_seconds"]);
+    assert_eq!(before["outages"], 1);
+    let logged = site.outage().unwrap();
+    close(seconds(&before["down_seconds"]), logged, SLACK);
+
+    up.stop();
+    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let next_but_one = Duration::from_secs((now().as_secs() / MINUTE + 2) * MINUTE);
+    let within = Duration::from_secs(2 * MINUTE + 1);
+    wait::until_true("a whole minute passes", within, || now() >= next_but_one);
+    up.start_again(&Options::new());
+    is("up");
+    let after = uptime(&cli);
+    assert_eq!(after["down_seconds"], before["down_seconds"]);
+    let time = |row: &Value, field: &str| {
+        let text = row[field].as_str().unwrap().to_owned();
+        vigilmon_common::time::Time::parse_rfc3339(&text).unwrap()
+    };
+    let span = time(&after, "until").since(time(&after, "since"));
+    let gap = span - seconds(&after["observed_seconds"]);
+    assert!(gap >= Duration::from_secs(MINUTE), "{after}");
+    assert!(after["coverage_percent"].as_f64().unwrap() < 100.0);
+
+    let csv = cli.ok(&["uptime", "site", "-o", "csv"]);
+    let (head, row) = csv.split_once("\r\n").unwrap();
+    assert!(
+        head.starts_with("name,since,until,uptime_percent,"),
+        "{csv}"
+    );
+    assert!(
+        row.starts_with("site,20") && row.ends_with(",1\r\n"),
+        "{csv}"
+    );
+}

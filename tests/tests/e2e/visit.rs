@@ -1,0 +1,139 @@
+//! Somebody in the dashboard without scripts: pages are looked at, and their forms sent as a browser would.
+
+use http::{HeaderMap, HeaderValue, Method, header};
+use vigilmon_tests::background::{Answer, ask, post};
+use vigilmon_tests::up::Up;
+
+/// Somebody who signed in, or not.
+pub(crate) struct Visit<'a> {
+    up: &'a Up,
+    cookie: String,
+}
+
+impl<'a> Visit<'a> {
+    /// Signs in with a token of this role, which is called so, too.
+    #[track_caller]
+    pub(crate) fn begin(up: &'a Up, role: &str) -> Self {
+        let add = ["token", "add", "--role", role, "--label", role];
+        let token = up.cli().ok(&add);
+        let visit = Self::stranger(up);
+        let answer = visit.send("/sign-in", &[("token", token.trim())]);
+        let cookie = answer.headers["set-cookie"].to_str().unwrap();
+        let cookie = cookie.split(';').next().unwrap().to_owned();
+        Self { cookie, ..visit }
+    }
+
+    pub(crate) fn stranger(up: &'a Up) -> Self {
+        let cookie = String::new();
+        Self { up, cookie }
+    }
+
+    #[track_caller]
+    pub(crate) fn look(&self, path: &str) -> Answer {
+        let cookie = ("cookie", self.cookie.as_str());
+        ask(Method::GET, &self.up.url(path), &[cookie]).unwrap()
+    }
+
+    #[track_caller]
+    pub(crate) fn send<N: AsRef<str>, V: AsRef<str>>(
+        &self,
+        path: &str,
+        fields: &[(N, V)],
+    ) -> Answer {
+        let mut headers = HeaderMap::new();
+        let form = HeaderValue::from_static("application/x-www-form-urlencoded");
+        headers.insert(header::CONTENT_TYPE, form);
+        headers.insert(header::ORIGIN, self.up.url("").parse().unwrap());
+        if !self.cookie.is_empty() {
+            headers.insert(header::COOKIE, self.cookie.parse().unwrap());
+        }
+        let encoded = reqwest::Url::parse_with_params("http://form/", fields).unwrap();
+        let body = encoded.query().unwrap_or_default().as_bytes();
+        post(&self.up.url(path), &headers, body).unwrap()
+    }
+
+    /// Sends the form of a page as it is filled, with `typed` in place of the same.
+    #[track_caller]
+    pub(crate) fn send_form(&self, path: &str, page: &Answer, typed: &[(&str, &str)]) -> Answer {
+        let mut fields = fields(&page.body);
+        fields.retain(|(name, _)| typed.iter().all(|(typed, _)| typed != name));
+        let typed = typed
+            .iter()
+            .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()));
+        fields.extend(typed);
+        self.send(path, &fields)
+    }
+}
+
+/// What a browser sends of the page's form when nobody changes it.
+#[track_caller]
+pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
+    let (_, form) = page
+        .split_once("<form id=\"form\"")
+        .expect("it has the form");
+    let (mut rest, _) = form.split_once("</form>").expect("the form ends");
+    let mut fields = Vec::new();
+    while let Some((_, tag)) = rest.split_once('<') {
+        let (head, after) = tag.split_once('>').expect("the tag ends");
+        rest = after;
+        let Some(name) = attribute(head, "name") else {
+            continue;
+        };
+        let value = match head.split(' ').next() {
+            Some("input") => {
+                let is_box = head.contains("type=\"checkbox\"");
+                let value = attribute(head, "value").unwrap_or_default();
+                (!is_box || head.contains(" checked")).then_some(value)
+            }
+            Some("textarea") => {
+                let (text, after) = after.split_once("</textarea>").expect("it ends");
+                rest = after;
+                // A line end behind the tag is none of the text.
+                let text = text.strip_prefix('\n').unwrap_or(text);
+                Some(plain(text).replace("\r\n", "\n").replace('\n', "\r\n"))
+            }
+            Some("select") => {
+                let (options, after) = after.split_once("</select>").expect("it ends");
+                rest = after;
+                let mut options = options.split("<option").skip(1);
+                let chosen = options.clone().find(|option| option.contains(" selected"));
+                chosen
+                    .or_else(|| options.next())
+                    .and_then(|option| attribute(option, "value"))
+            }
+            _ => None,
+        };
+        fields.extend(value.map(|value| (name, value)));
+    }
+    fields
+}
+
+/// The value of the form's field of this name.
+#[track_caller]
+pub(crate) fn value(page: &Answer, field: &str) -> String {
+    let found = fields(&page.body)
+        .into_iter()
+        .find(|(name, _)| name == field);
+    found
+        .unwrap_or_else(|| panic!("it has a field {field}: {}", page.body))
+        .1
+}
+
+fn attribute(tag: &str, name: &str) -> Option<String> {
+    let (_, value) = tag.split_once(&format!(" {name}=\""))?;
+    Some(plain(value.split('"').next()?))
+}
+
+/// Text without its escapes.
+fn plain(text: &str) -> String {
+    let escapes = [
+        ("&#34;", "\""),
+        ("&#39;", "'"),
+        ("&#60;", "<"),
+        ("&#62;", ">"),
+        ("&#38;", "&"),
+    ];
+    escapes
+        .iter()
+        .fold(text.to_owned(), |text, (from, to)| text.replace(from, to))
+}

@@ -1,0 +1,191 @@
+//! The tutorials in a real browser: a monitor that is tried first, a channel, a route, and an application that fails.
+
+use vigilmon_tests::application::{Application, Databases};
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::receiver::{self, Receiver};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{PAGE_WITHIN, SOON, sign_in};
+use crate::heartbeats::fill;
+
+/// The inbox of the receiver.
+const HOOK: &str = "hook";
+
+fn heading_is(browser: &Browser, what: &str) {
+    wait::until_true(what, SOON, || browser.text("h1") == what);
+}
+
+#[test]
+fn whoever_follows_a_tutorial_in_the_browser_is_told_of_an_outage_and_its_end() {
+    let mut databases = Databases::start();
+    let application = Application::flask(&databases);
+    let receiver = Receiver::start();
+    let up = Up::start(&Options::new());
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+
+    assert!(browser.text(".empty").contains("No monitors yet"));
+    browser.press(".empty .button");
+    heading_is(&browser, "New monitor");
+    fill(&browser, &[("name", "typed before")]);
+    browser.press(".kinds a[href$=keyword]");
+    wait::until_true("it asks for a keyword", SOON, || {
+        browser.eval("document.getElementById('http-contains')?.checkVisibility()") == true
+    });
+    let name = browser.eval("document.getElementById('name').value");
+    assert_eq!(name, "typed before");
+    // As a developer's screen shows it; in production there is no white space.
+    let keyword = "\"status\": \"ok\"";
+    let url = application.url("/health");
+    let typed = [
+        ("name", "app"),
+        ("http-url", &url),
+        ("http-contains", keyword),
+        ("every", "1s"),
+    ];
+    fill(&browser, &typed);
+    browser.press("button[name=do]");
+    wait::until_true("every region says no", SOON, || {
+        browser.eval("document.querySelectorAll('#tried li.down').length") == 3
+    });
+    browser.press("button[name=instead]");
+    wait::until_true("every region says yes", SOON, || {
+        browser.eval("document.querySelectorAll('#tried li.up').length") == 3
+    });
+    assert_eq!(
+        browser.eval("document.getElementById('http-json').value"),
+        "$.status == \"ok\""
+    );
+    browser.press("#form button.main");
+    heading_is(&browser, "app");
+
+    browser.press("nav a[href$='/alerts/channels']");
+    wait::until_true("there is no channel", SOON, || {
+        browser.text(".empty").contains("No channels")
+    });
+    browser.press(".empty .button");
+    heading_is(&browser, "New channel");
+    browser.press(".kinds a[href$=webhook]");
+    wait::until_true("it asks for a URL", SOON, || {
+        browser.eval("document.getElementById('webhook-url') !== null") == true
+    });
+    let hook = receiver.url(HOOK);
+    let typed = [
+        ("name", "on-call"),
+        ("webhook-url", &hook),
+        ("webhook-secret", receiver::SECRET),
+    ];
+    fill(&browser, &typed);
+    browser.press("#form button.main");
+    heading_is(&browser, "on-call");
+    browser.press("form[action$='/test'] button");
+    wait::until_true("the test is there", SOON, || {
+        browser.text(".deliveries").contains("sent")
+    });
+    assert_eq!(receiver.messages(HOOK).len(), 1);
+
+    browser.open(&up.url("/alerts/channels"));
+    browser.press(".kinds a[href$=routing]");
+    wait::until_true("there is no route", SOON, || {
+        browser.text(".empty").contains("No routes")
+    });
+    browser.press(".empty .button");
+    heading_is(&browser, "New route");
+    fill(&browser, &[("name", "everything")]);
+    browser.press("input[name=to]");
+    browser.press("#form button.main");
+    wait::until_true("the route is listed", SOON, || {
+        browser.text(".routes").contains("on-call")
+    });
+    fill(&browser, &[("of", "app")]);
+    browser.press(".asks button");
+    wait::until_true("it says who hears of it", SOON, || {
+        browser.text(".heard").contains("route everything")
+    });
+
+    browser.press("nav a[href$='/publish/pages']");
+    wait::until_true("there is no status page", SOON, || {
+        browser.text(".empty").contains("No status pages")
+    });
+    browser.press(".empty .button");
+    heading_is(&browser, "New status page");
+    fill(&browser, &[("title", "Our shop"), ("name", "shop")]);
+    browser.press("#form button.main");
+    heading_is(&browser, "Our shop");
+    let reader = Browser::start();
+    reader.open(&browser.text("#page-url"));
+    heading_is(&reader, "All systems are working");
+    reader.eval("window.same = true");
+
+    databases.redis.stop();
+    let told = |kind: &str| {
+        receiver.wait_for(HOOK, kind, SOON, |one| {
+            one.kind() == kind && one.monitor() == "app"
+        })
+    };
+    let opened = told("incident.opened");
+    assert!(opened.body.to_string().contains("503"), "{}", opened.body);
+    let shows = |what: &str| {
+        wait::until_true(what, PAGE_WITHIN, || reader.text("h1") == what);
+    };
+    shows("Our systems are down");
+    databases.redis.start_again();
+    told("incident.resolved");
+    shows("All systems are working");
+    assert_eq!(reader.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(reader.errors(), [""; 0]);
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn a_url_and_a_mail_address_are_enough_to_be_told() {
+    let mut databases = Databases::start();
+    let application = Application::litestar(&databases);
+    let relay = MailServer::start();
+    let options = Options::new()
+        .env("VIGILMON_SMTP_URL", &relay.url())
+        .env("VIGILMON_SMTP_FROM", "Vigilmon <vigilmon@example.com>");
+    let up = Up::start(&options);
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+
+    browser.press(".empty .button");
+    heading_is(&browser, "New monitor");
+    let url = application.url("/health");
+    fill(
+        &browser,
+        &[("name", "app"), ("http-url", &url), ("every", "1s")],
+    );
+    browser.press("#form button.main");
+    heading_is(&browser, "app");
+
+    browser.open(&up.url("/new/channel/email"));
+    fill(
+        &browser,
+        &[("name", "mail"), ("email-to", "ops@example.com")],
+    );
+    browser.press("#form button.main");
+    heading_is(&browser, "mail");
+    browser.press("form[action$='/test'] button");
+    wait::until_true("the test is there", SOON, || {
+        browser.text(".deliveries").contains("sent")
+    });
+    assert_eq!(relay.messages().len(), 1);
+
+    let arrives = |subject: &str| {
+        wait::until_true(subject, SOON, || {
+            let mut subjects = relay.subjects_to("ops@example.com").into_iter();
+            subjects.any(|one| one.starts_with(subject))
+        });
+    };
+    databases.postgres.stop();
+    arrives("DOWN: ");
+    databases.postgres.start_again();
+    arrives("UP: ");
+    browser.open(&up.url("/monitors/app"));
+    let uptime = browser.text(".uptime dd");
+    assert!(uptime.contains('%') && uptime != "100 %", "{uptime}");
+    assert_eq!(browser.errors(), [""; 0]);
+}

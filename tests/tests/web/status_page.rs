@@ -1,0 +1,102 @@
+//! A public status page in a real browser, signed in nowhere.
+
+use serde_json::json;
+use vigilmon_tests::background::get;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::target::Target;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{PAGE_WITHIN, SOON};
+
+const PAGE: &str = "status_pages:
+  - name: acme
+    title: Acme
+    language: LANGUAGE
+    accent: '#1f5f8b'
+    monitors: ['Core/demo-api=Public API', 'Core/demo-shop=Shop', 'Jobs/demo-job=Nightly import']
+";
+
+fn apply(up: &Up, language: &str) {
+    let file = up.folder().join("page.yaml");
+    std::fs::write(&file, PAGE.replace("LANGUAGE", language)).unwrap();
+    up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
+}
+
+fn is_down(up: &Up) -> bool {
+    !up.cli().rows(&["incident", "list", "--open"]).is_empty()
+}
+
+#[test]
+fn readers_see_an_outage_a_notice_and_the_end_without_a_reload() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    apply(&up, "en");
+    let browser = Browser::start();
+    browser.open(&up.url("/status/acme"));
+    wait::until_true("all is well", SOON, || {
+        browser.text("h1") == "All systems are working"
+    });
+    browser.eval("window.same = true");
+
+    up.cli().ok(&["demo", "break"]);
+    wait::until_a_command_says("it is down", SOON, || is_down(&up));
+    wait::until_true("the open page says so", PAGE_WITHIN, || {
+        browser.text("h1").contains("down")
+    });
+    wait::until_true("its length is told", PAGE_WITHIN, || {
+        browser.text("details").contains("Outages: 1")
+    });
+    up.cli().ok(&["demo", "mend"]);
+    wait::until_true("the open page shows the end", SOON, || {
+        browser.text("h1") == "All systems are working"
+    });
+    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn a_page_is_read_by_everybody_in_every_language() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    up.cli().ok(&["demo", "break"]);
+    wait::until_a_command_says("it is down", SOON, || is_down(&up));
+    let browser = Browser::start();
+    for language in ["en", "de", "fr", "es", "zh"] {
+        apply(&up, language);
+        // Browsers keep a page for two seconds.
+        browser.open(&up.url(&format!("/status/acme?{language}")));
+        assert_eq!(browser.eval("document.documentElement.lang"), language);
+        browser.eval("document.querySelectorAll('details').forEach(one => one.open = true)");
+        for (width, dark) in [(390, false), (390, true), (1280, false)] {
+            browser.show_as(width, dark);
+            let beyond = browser.eval("document.documentElement.scrollWidth - innerWidth");
+            assert!(beyond.as_f64().unwrap() <= 0.0, "{language} at {width}");
+            let findings = browser.accessibility_findings();
+            assert_eq!(findings, [""; 0], "{language} at {width}, dark: {dark}");
+        }
+    }
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn a_badge_loads_in_a_page_of_another_origin_and_the_summary_answers_it() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    apply(&up, "en");
+    let badge = up.url("/status/acme/badge/Public%20API.svg?uptime=30d");
+    assert_eq!(get(&badge).unwrap().status, 200);
+    let elsewhere = Target::start();
+    let browser = Browser::start();
+    browser.open(&elsewhere.url());
+    let image = json!(format!("<img id=badge src='{badge}'>"));
+    browser.eval(&format!("document.body.innerHTML = {image}"));
+    wait::until_true("the badge is shown", SOON, || {
+        let width = browser.eval("document.getElementById('badge')?.naturalWidth ?? 0");
+        width.as_u64() > Some(80)
+    });
+    let summary = json!(up.url("/status/acme/summary.json"));
+    browser.eval(&format!(
+        "fetch({summary}).then(answer => answer.json()).then(page => window.title = page.title) && true"
+    ));
+    wait::until_true("the summary is read", SOON, || {
+        browser.eval("window.title ?? null") == "Acme"
+    });
+}

@@ -1,0 +1,323 @@
+//! Status pages in the dashboard: made, edited, posted on and removed in a real browser. What their readers see is not
+//! looked at here.
+
+use serde_json::json;
+use vigilmon_tests::background::get;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{PAGE_WITHIN, SOON, fits, sign_in};
+use crate::heartbeats::fill;
+
+/// Fills in a field as by typing: scripts of the page hear of it.
+fn write(browser: &Browser, field: &str, text: &str) {
+    fill(browser, &[(field, text)]);
+    browser.eval(&format!(
+        "document.getElementById('{field}').dispatchEvent(new Event('input', {{ bubbles: true }}))"
+    ));
+}
+
+fn value(browser: &Browser, field: &str) -> String {
+    let value = browser.eval(&format!("document.getElementById('{field}').value"));
+    value.as_str().unwrap().to_owned()
+}
+
+/// Chooses a PNG of so many bytes as the logo.
+fn choose_logo(browser: &Browser, bytes: usize) {
+    let script = format!(
+        "(() => {{
+            const file = document.getElementById('logo');
+            const bytes = new Uint8Array({bytes}).fill(255);
+            bytes.set([137, 80, 78, 71, 13, 10, 26, 10]);
+            const chosen = new DataTransfer();
+            chosen.items.add(new File([bytes], 'logo.png', {{ type: 'image/png' }}));
+            file.files = chosen.files;
+            file.dispatchEvent(new Event('change'));
+        }})()"
+    );
+    browser.eval(&script);
+}
+
+/// Opens what is folded away.
+fn unfold(browser: &Browser) {
+    browser.eval("document.querySelectorAll('main details').forEach(one => one.open = true)");
+}
+
+/// Makes a page that shows everything, and waits until it is there.
+fn make(up: &Up, browser: &Browser, title: &str) {
+    browser.open(&up.url("/new/status-page"));
+    write(browser, "title", title);
+    browser.press("#form button.main");
+    heading_is(browser, title);
+}
+
+fn heading_is(browser: &Browser, what: &str) {
+    wait::until_true(what, SOON, || browser.text("h1") == what);
+}
+
+#[test]
+fn a_newcomer_names_a_page_and_stands_before_its_url() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.press("nav a[href$='/publish/pages']");
+    wait::until_true("there is none", SOON, || {
+        browser.text(".empty").contains("No status pages yet")
+    });
+    browser.press(".empty .button");
+    heading_is(&browser, "New status page");
+    assert_eq!(browser.eval("document.activeElement.id"), "title");
+    assert_eq!(value(&browser, "monitors"), "demo-api\ndemo-shop\ndemo-job");
+
+    // The name follows the title until somebody types one.
+    write(&browser, "title", "Über Acme!");
+    assert_eq!(value(&browser, "name"), "uber-acme");
+    write(&browser, "name", "acme");
+    write(&browser, "title", "Acme");
+    assert_eq!(value(&browser, "name"), "acme");
+
+    // What is taken off the list is offered again.
+    write(&browser, "monitors", "Core/demo-api=Public API\ndemo-job");
+    assert_eq!(browser.text(".offered ul").trim(), "demo-shop");
+    browser.press(".offered li:not([hidden]) button");
+    let entries = "Core/demo-api=Public API\ndemo-job\ndemo-shop";
+    assert_eq!(value(&browser, "monitors"), entries);
+    assert_eq!(
+        browser.eval("document.querySelector('.offered').hidden"),
+        true
+    );
+    browser.press("#form button.main");
+
+    heading_is(&browser, "Acme");
+    assert_eq!(browser.text("#page-url"), up.url("/status/acme"));
+    let opens = browser.eval("document.querySelector('.ping-url a.main').href");
+    assert_eq!(opens, json!(up.url("/status/acme")));
+    assert!(browser.text(".published").contains("Public API"));
+    browser.press(".copied .copy");
+    // A browser that lets no page write to its clipboard selects the text.
+    wait::until_true("the URL is copied, or selected", SOON, || {
+        browser.text(".copied .copy") == "Copied"
+            || browser.eval("String(getSelection())") == up.url("/status/acme")
+    });
+    let snippet = browser.eval("document.getElementById('snippet-2').textContent");
+    let badge = up.url("/status/acme/badge/Public%20API.svg");
+    assert!(snippet.as_str().unwrap().contains(&badge), "{snippet}");
+
+    wait::until_true("all of it is up", SOON, || {
+        browser.text(".beside .pill") == "up"
+    });
+    browser.eval("window.same = true");
+    up.cli().ok(&["demo", "break"]);
+    wait::until_true("the open page shows the outage", SOON, || {
+        browser.text(".beside").contains("2 down")
+    });
+    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.open(&up.url("/new/status-page"));
+    unfold(&browser);
+    for (field, text) in [
+        ("title", "Acme"),
+        ("name", "My Acme"),
+        ("monitors", "demo-api\nnothing"),
+        ("accent", "#ffd400"),
+        ("host", "127.0.0.1"),
+    ] {
+        write(&browser, field, text);
+    }
+    let picked = "document.querySelector('.colour [type=color]').value";
+    assert_eq!(browser.eval(picked), "#ffd400");
+    choose_logo(&browser, 100_001);
+    assert!(browser.text("#logo-wrong").contains("It has 101 kB"));
+    choose_logo(&browser, 100_000);
+    let logo = "document.querySelector('[name=logo]').value.length";
+    wait::until_true("the logo is read", SOON, || {
+        browser.eval(logo).as_u64() > Some(133_000)
+    });
+    assert_eq!(browser.text("#logo-wrong"), "");
+    browser.press("#form button.main");
+
+    wait::until_true("what is wrong is said", SOON, || {
+        browser.text(".problem").contains("Nothing is saved yet")
+    });
+    for (field, why) in [
+        ("name", "such as my-acme"),
+        ("monitors", "there is no monitor or heartbeat `nothing`"),
+        ("accent", "hard to read"),
+        ("host", "is no name that a page can have"),
+    ] {
+        let wrong = browser.text(&format!("#{field}-wrong"));
+        assert!(wrong.contains(why), "{field}: {wrong}");
+    }
+    assert_eq!(value(&browser, "monitors"), "demo-api\nnothing");
+    assert!(browser.eval(logo).as_u64() > Some(133_000));
+
+    for (field, text) in [
+        ("name", "acme"),
+        ("monitors", "demo-api"),
+        ("accent", "#1f5f8b"),
+        ("host", "status.example.com"),
+    ] {
+        write(&browser, field, text);
+    }
+    browser.press("#form button.main");
+    heading_is(&browser, "Acme");
+    let url = browser.text("#page-url");
+    assert!(url.starts_with("http://status.example.com:"), "{url}");
+    let refused = browser.errors();
+    assert_eq!(refused.len(), 1, "{refused:?}");
+    assert!(refused[0].contains("422"), "{refused:?}");
+
+    // The stored logo comes back with the form.
+    browser.press(".deeds a[href$='/edit']");
+    heading_is(&browser, "Edit acme");
+    assert!(browser.eval(logo).as_u64() > Some(133_000));
+}
+
+#[test]
+fn who_edits_too_late_sees_what_saving_would_change() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    make(&up, &browser, "Acme");
+    browser.press(".deeds a[href$='/edit']");
+    heading_is(&browser, "Edit acme");
+
+    let other = Browser::start();
+    sign_in(&up, &other, &[]);
+    other.open(&up.url("/publish/pages/acme/edit"));
+    write(&other, "title", "Acme Cloud");
+    other.press("#form button.main");
+    heading_is(&other, "Acme Cloud");
+
+    write(&browser, "monitors", "demo-api=API");
+    browser.press("#form button.main");
+    wait::until_true("it says that somebody was faster", SOON, || {
+        browser
+            .text(".too-late")
+            .contains("somebody else changed it")
+    });
+    let over = browser.text(".over");
+    for part in [
+        "Acme Cloud → Acme",
+        "demo-api, demo-shop, demo-job → demo-api=API",
+    ] {
+        assert!(over.replace('\n', " ").contains(part), "{over}");
+    }
+    assert_eq!(value(&browser, "monitors"), "demo-api=API");
+    browser.press("#form button.main");
+    heading_is(&browser, "Acme");
+    assert_eq!(browser.text(".published a.name"), "API");
+}
+
+#[test]
+fn readers_are_told_something_and_viewers_cannot() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    make(&up, &browser, "Acme");
+    let viewer = Browser::start();
+    sign_in(&up, &viewer, &["--read-only"]);
+    viewer.open(&up.url("/publish/pages/acme"));
+    heading_is(&viewer, "Acme");
+
+    let long = "a".repeat(4_001);
+    write(&browser, "text", &long);
+    browser.press("input[value=identified]");
+    browser.press("#post button.main");
+    wait::until_true("it is too long", SOON, || {
+        browser.text("#text-wrong").contains("4001 characters")
+    });
+    assert_eq!(value(&browser, "text"), long);
+    let chosen = "document.querySelector('#post input:checked').value";
+    assert_eq!(browser.eval(chosen), "identified");
+
+    write(&browser, "text", "We know why: https://example.com/notes.");
+    browser.press("#post button.main");
+    wait::until_true("it is posted", SOON, || {
+        browser.text(".posts").contains("We know why")
+    });
+    let link = browser.eval("document.querySelector('.told a').href");
+    assert_eq!(link, "https://example.com/notes");
+    assert_eq!(browser.eval(chosen), "identified", "as far as it was");
+    wait::until_true("an open page shows it", PAGE_WITHIN, || {
+        viewer.text(".posts").contains("We know why") && viewer.text(".beside").contains("notice")
+    });
+    let forms = "document.querySelectorAll('main form, main a[href$=edit]').length";
+    assert_eq!(viewer.eval(forms), 0);
+    viewer.open(&up.url("/new/status-page"));
+    assert_eq!(viewer.text("h1"), "Not allowed");
+
+    unfold(&browser);
+    browser.press(".posts form button");
+    wait::until_true("it is taken back", SOON, || {
+        browser.text("main").contains("None yet")
+    });
+    unfold(&browser);
+    browser.press("form[action$='/remove'] input[name=sure]");
+    browser.press("form[action$='/remove'] button");
+    wait::until_true("the page is gone", SOON, || {
+        browser.text(".empty").contains("No status pages yet")
+    });
+}
+
+#[test]
+fn its_pages_and_the_navigation_fit_a_phone() {
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.open(&up.url("/publish/pages"));
+    fits(&browser, "the empty list");
+    let title = "A title that is about as long as they may be. ".repeat(2);
+    make(&up, &browser, title.trim());
+    write(
+        &browser,
+        "text",
+        "See https://example.com/a-rather-long-address/of-a-page/with-notes",
+    );
+    browser.press("#post button.main");
+    wait::until_true("it is posted", SOON, || {
+        browser.text(".posts").contains("See https")
+    });
+    let job = [
+        "heartbeat",
+        "add",
+        "import",
+        "--every",
+        "1s",
+        "--grace",
+        "1s",
+    ];
+    let ping = up.cli().ok(&job);
+    assert_eq!(get(ping.trim()).unwrap().status, 200);
+    wait::until_true("the navigation counts it", SOON, || {
+        browser.text("#wrong") == "1"
+    });
+    let own = browser.eval("location.pathname");
+    let own = own.as_str().unwrap();
+    // On the page of the heartbeats the number stands on another ground.
+    let edit = format!("{own}/edit");
+    for path in [
+        "/publish/pages",
+        own,
+        &edit,
+        "/new/status-page",
+        "/heartbeats",
+    ] {
+        browser.open(&up.url(path));
+        unfold(&browser);
+        fits(&browser, path);
+        browser.show_as(390, false);
+        let cut = "[...document.querySelectorAll('.top nav a')]\
+                   .filter(one => one.getBoundingClientRect().right > innerWidth).length";
+        assert_eq!(browser.eval(cut), 0, "of the navigation on {path}");
+    }
+    assert_eq!(browser.errors(), [""; 0]);
+}
