@@ -178,6 +178,8 @@ async fn ask(
     let (host, family) = (spec.host.host(), spec.options.ip);
     let ips = connect::addresses(host, family, checker, deadline, trace).await?;
     let pings = |address: SocketAddr| async move {
+        // Each address begins at a time of its own.
+        let last_sent = clock::by_timers() + gap * u32::from(spec.packets - 1);
         let ping = move |place: u8| async move {
             tokio::time::sleep(gap * u32::from(place)).await;
             checker.pings.round_trip(address.ip()).await
@@ -191,12 +193,11 @@ async fn ask(
         }
         ended
             .expect("at least one packet is sent")
-            .map(|took| (pings, took))
+            .map(|took| (pings, took, last_sent))
     };
-    let begun = clock::by_timers();
-    let (mut pings, first) = connect::first(ips, 0, &checker.addresses, pings, trace).await?;
+    let (mut pings, first, last_sent) =
+        connect::first(ips, 0, &checker.addresses, pings, trace).await?;
     round_trips.push(first);
-    let last_sent = begun + gap * u32::from(spec.packets - 1);
     loop {
         let longest = round_trips.iter().max().copied().unwrap_or_default();
         let end = last_sent + LAST_WAIT.max(2 * longest);
