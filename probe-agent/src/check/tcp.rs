@@ -91,7 +91,8 @@ impl Question<'_> {
             Err(checked) => *checked,
         };
         if let Some(seen) = checked.observation.as_mut()
-            && answer.is_empty()
+            && seen.hint.is_empty()
+            && trace.phase() == Phase::FirstByte
             && self.waits_for_a_line()
         {
             r"many servers wait for the end of a line: --send 'PING\r\n'"

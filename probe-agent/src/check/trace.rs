@@ -59,6 +59,11 @@ impl Trace {
         }
     }
 
+    /// The phase that was begun last.
+    pub(super) const fn phase(&self) -> Phase {
+        self.phase
+    }
+
     /// Begins a phase.
     pub(super) fn enter(&mut self, phase: Phase) {
         self.phase = phase;

@@ -130,6 +130,18 @@ async fn a_closed_port_is_refused_and_a_denied_address_never_asked() {
 }
 
 #[tokio::test]
+async fn only_silence_brings_the_hint_of_a_missing_line_end() {
+    let silent = serve(|mut stream| {
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    let spec = spec_of(expecting(silent, "PING", "+PONG"));
+    let hints = |checked: Checked| checked.observation.unwrap().hint.contains("end of a line");
+    assert!(hints(checker().check(&spec, SHORT).await));
+    let strict = checker_of(AddressPolicy::default(), Vec::new());
+    assert!(!hints(strict.check(&spec, SHORT).await));
+}
+
+#[tokio::test]
 async fn a_slow_connection_is_degraded_by_the_options_that_kinds_share() {
     let address = serve(|mut stream| {
         std::thread::sleep(Duration::from_millis(50));
