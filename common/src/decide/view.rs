@@ -198,8 +198,9 @@ impl MonitorState {
     }
 
     fn certificate_expires_at(&self) -> Option<Time> {
-        let assigned = self.voters.iter().filter(|one| one.assigned);
-        assigned
+        // An agent that is away has not seen a renewal.
+        let connected = self.voters.iter().filter(|one| one.can_be_asked());
+        connected
             .filter_map(|one| Some(one.certificate?.not_after))
             .min()
     }

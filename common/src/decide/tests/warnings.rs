@@ -241,6 +241,21 @@ fn servers_that_differ_for_hours_after_a_renewal_repeat_nothing() {
 }
 
 #[test]
+fn a_renewal_is_shown_while_an_agent_is_away() {
+    let mut world = World::up(monitor(3));
+    world.certificate = Some(certificate(5));
+    world.seeing(60, &Outcome::Up);
+    let lost = AgentStatus::Lost(world.now);
+    world.set_status(2, lost);
+    world.certificate = Some(certificate(90));
+    for r in 0..2 {
+        world.hear(r, &Outcome::Up);
+    }
+    let view = world.state.view(world.now);
+    assert_eq!(view.certificate_expires_at, Some(certificate(90).not_after));
+}
+
+#[test]
 fn a_new_threshold_counts_from_the_next_check() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(50));
