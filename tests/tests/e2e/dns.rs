@@ -186,7 +186,8 @@ fn a_question_is_answered_as_demanded_or_the_reason_says_how_not() {
         "timeout"
     );
     server.speak_again();
-    assert_eq!(check(&cli, &silent), "up");
+    let again = ["--dns", "shop.example.com", "--server", &at];
+    assert_eq!(check(&cli, &again), "up");
 }
 
 #[test]
@@ -230,12 +231,11 @@ fn a_file_watches_a_record_until_it_changes() {
     ]);
     wait_for("mail", "down");
     wait_for("gone", "down");
-    let mail = cli.json(&["monitor", "show", "mail"]);
-    let why = mail["regions"][0]["reason"]["text"].as_str().unwrap();
-    assert_eq!(
-        why,
-        "example.com has no MX record 10 mail.example.com, but 10 other.example.com"
-    );
+    // A check during the server's restart is down for another reason.
+    let why = "example.com has no MX record 10 mail.example.com, but 10 other.example.com";
+    wait::until_a_command_says(why, SOON, || {
+        cli.json(&["monitor", "show", "mail"])["regions"][0]["reason"]["text"] == why
+    });
     server.start_again(&RECORDS);
     wait_for("mail", "up");
 }

@@ -12,10 +12,10 @@ use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::health::HealthServer;
 use vigilmon_tests::nginx::Nginx;
-use vigilmon_tests::ports;
 use vigilmon_tests::tls_server::TlsServer;
+use vigilmon_tests::{ports, wait};
 
-use crate::scene::Scene;
+use crate::scene::{SOON, Scene};
 
 /// Adds a monitor that is checked each second, and waits until it is up.
 fn watch(scene: &Scene, name: &str, flags: &[&str]) {
@@ -53,6 +53,15 @@ fn opened_for(scene: &Scene, name: &str) -> String {
     code.unwrap().to_owned()
 }
 
+/// Checks that are under way when a server ends may open the incident for another reason.
+#[track_caller]
+fn wait_until_refused(scene: &Scene, name: &str) {
+    scene.wait_for("incident.opened", name);
+    wait::until_a_command_says(&format!("{name} is refused"), SOON, || {
+        scene.monitor(name)["regions"][0]["reason"]["code"] == "tcp_refused"
+    });
+}
+
 #[test]
 fn databases_are_watched_by_their_ports_from_flags_and_from_files() {
     let mut databases = Databases::start();
@@ -79,7 +88,7 @@ fn databases_are_watched_by_their_ports_from_flags_and_from_files() {
     databases.redis.stop();
     databases.postgres.stop();
     for name in ["cache", "cache file", "db"] {
-        assert_eq!(opened_for(&scene, name), "tcp_refused");
+        wait_until_refused(&scene, name);
     }
     databases.redis.start_again();
     databases.postgres.start_again();
@@ -143,7 +152,7 @@ fn certificates_are_watched_at_servers_of_any_protocol() {
 
     openssl.stop();
     for name in ["other", "answer"] {
-        assert_eq!(opened_for(&scene, name), "tcp_refused");
+        wait_until_refused(&scene, name);
     }
     let old = TlsServer::start(&expired);
     assert_eq!(why(&scene.cli, &["--tls", &at(old.port())]), "tls_expired");
