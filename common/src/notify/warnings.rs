@@ -5,7 +5,7 @@
 //!   severity is its own. The monitor's `notify`, and where nothing picks every channel, get them too.
 //! - Whoever was told that answers are slow is told that they are fast again, whatever routes say by
 //!   then, and nobody else is.
-//! - Steps know nothing of warnings: nobody has to take them.
+//! - Steps know nothing of warnings: nobody has to acknowledge them.
 
 use std::collections::BTreeSet;
 

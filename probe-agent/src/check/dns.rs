@@ -1,8 +1,8 @@
 //! One DNS check: a question to one name server, and the judgement of its answer.
 //!
 //! The question is put as it stands: one absolute name, one server, no cache. A datagram may get lost, so it is sent
-//! again every [`AGAIN`]; an answer that does not fit one is fetched over TCP. The library's resolver is not used here,
-//! since it asks several servers, tries again and hides the response code.
+//! again every [`RESEND_AFTER`]; an answer that does not fit one is fetched over TCP. The library's resolver is not
+//! used here, since it asks several servers, tries again and hides the response code.
 //!
 //! A server that a monitor names is its target: the address policy holds for it, and silence is down. That of the
 //! agent's system is ours: it is mostly private, and silence is inconclusive.
@@ -30,7 +30,7 @@ use crate::probe::Checked;
 
 /// How long an answer may take before the question is sent again: the shortest time that RFC 1035 recommends (section
 /// 4.2.1).
-const AGAIN: Duration = Duration::from_secs(2);
+const RESEND_AFTER: Duration = Duration::from_secs(2);
 /// The largest datagram that is asked for: it fits every network unfragmented.
 const DATAGRAM: u16 = 1232;
 /// The largest datagram that is read; some servers send more than they were asked for.
@@ -160,7 +160,7 @@ async fn over_udp(
                 }
             }
         };
-        if let Ok(answer) = tokio::time::timeout(AGAIN, answer).await {
+        if let Ok(answer) = tokio::time::timeout(RESEND_AFTER, answer).await {
             trace.leave();
             return answer.map(Answer::whole);
         }
@@ -198,7 +198,7 @@ async fn over_tcp(
     trace.leave();
     match read(&bytes, question, server)? {
         Some(Answer::Whole(answer)) => Ok(answer),
-        Some(Answer::Cut) | None => Err(broken(server)),
+        Some(Answer::Truncated) | None => Err(broken(server)),
     }
 }
 
@@ -213,14 +213,14 @@ fn written(question: &Message) -> Result<Vec<u8>, Failure> {
 enum Answer {
     Whole(Message),
     /// It did not fit the datagram.
-    Cut,
+    Truncated,
 }
 
 impl Answer {
     fn whole(self) -> Option<Message> {
         match self {
             Self::Whole(message) => Some(message),
-            Self::Cut => None,
+            Self::Truncated => None,
         }
     }
 }
@@ -235,7 +235,7 @@ fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<A
     }
     if header.truncation {
         // What is there may end in the middle of a record.
-        return Ok(Some(Answer::Cut));
+        return Ok(Some(Answer::Truncated));
     }
     let answer = Message::from_vec(bytes).map_err(|_| broken(server))?;
     let same = |(ours, theirs): (&Query, &Query)| {

@@ -377,7 +377,7 @@ impl Reading<'_> {
             }
             Wanted::Keywords => self.search(&mut body, incoming, headers).await?,
             Wanted::Nothing | Wanted::Excerpt | Wanted::Soundness => {
-                let filled = by(self.finished_by(), fill(&mut body, incoming)).await;
+                let filled = lazy_timeout_at(self.finished_by(), fill(&mut body, incoming)).await;
                 match filled {
                     // What nobody asked for need not be readable, only whole.
                     Some(Err(error @ BodyError::Exchange(_))) if wanted == Wanted::Soundness => {
@@ -434,7 +434,7 @@ impl Reading<'_> {
                 left = left.saturating_sub(frame.data_ref().map_or(0, Bytes::len));
             }
         };
-        by(self.finished_by(), rest).await;
+        lazy_timeout_at(self.finished_by(), rest).await;
     }
 
     /// Until when a body is read that is not needed. The check is still to end by itself.
@@ -447,7 +447,7 @@ impl Reading<'_> {
 
 /// Waits for the rest of an answer until `deadline`. Most of it comes with the head, and the
 /// connection hands it over when it is polled next: only after that is a timer worth its while.
-async fn by<F: Future>(deadline: Instant, rest: F) -> Option<F::Output> {
+async fn lazy_timeout_at<F: Future>(deadline: Instant, rest: F) -> Option<F::Output> {
     let mut rest = pin!(rest);
     let mut is_first = true;
     let soon = poll_fn(|context| match rest.as_mut().poll(context) {

@@ -112,7 +112,7 @@ where
         }
     };
     let took = watch.elapsed();
-    // Without a sender the connection says goodbye; a server would log one that is cut off.
+    // Without a sender the connection sends GOAWAY; a server would log one that is cut off.
     drop(sender);
     if !is_over {
         let left = deadline.saturating_duration_since(clock::by_timers());
@@ -200,7 +200,7 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
     }
 }
 
-/// The status of an answer. Details are left out: `tonic` ends the thread over those that it cannot read.
+/// The status of an answer. Details are left out: `tonic` panics on those that it cannot read.
 fn status(trailers: &HeaderMap) -> Option<Status> {
     let known = ["grpc-status", "grpc-message"];
     let known = known.into_iter().filter_map(|name| {

@@ -202,7 +202,7 @@ async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> C
     Checked {
         phases: trace.phases,
         observation,
-        certificate: trace.taken,
+        certificate: trace.validity,
         ..Checked::bare(verdict.outcome)
     }
 }

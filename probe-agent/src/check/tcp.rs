@@ -75,12 +75,12 @@ impl Question<'_> {
         let mut answer = Vec::new();
         let talk = Box::pin(self.connect(checker, deadline, &mut trace, &mut answer));
         let ran = pause::until(deadline, checker.bounds.late, talk).await;
-        let in_vain = || {
+        let wrong_answer = || {
             let within = format!("within {}", duration::format(timeout));
             (!answer.is_empty()).then(|| Err(self.not_answered(&answer, &within)))
         };
         let ran = Ran {
-            done: ran.done.or_else(in_vain),
+            done: ran.done.or_else(wrong_answer),
             ..ran
         };
         let mut checked = match trace.conclude(ran, timeout) {

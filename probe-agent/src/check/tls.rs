@@ -32,7 +32,7 @@ use vigilmon_common::monitor::{HostPort, Options, OwnCertificates};
 use vigilmon_common::outcome::ReasonCode;
 
 pub(super) use self::certificate::not_after;
-use self::own::Kept;
+use self::own::Cache;
 pub(super) use self::refused::wants_certificate;
 use super::failure::Failure;
 use super::trace::{Phase, Trace};
@@ -43,7 +43,7 @@ pub(super) struct Tls {
     base: ClientConfig,
     roots: RootCertStore,
     trust: Arc<Trust>,
-    own: Kept,
+    own: Cache,
 }
 
 /// Whom a handshake is made with, and what the monitor says of it.
@@ -106,7 +106,7 @@ impl Tls {
             base,
             roots,
             trust,
-            own: Kept::default(),
+            own: Cache::default(),
         })
     }
 
@@ -161,7 +161,7 @@ impl Tls {
         trace.certificate = sent.first().cloned();
         let stream = connected.map_err(|error| refused::failed(&error, bare, sent))?;
         let validity = sent.first().and_then(certificate::validity);
-        trace.taken = trace.taken.into_iter().chain(validity).min();
+        trace.validity = trace.validity.into_iter().chain(validity).min();
         trace.leave();
         Ok(stream)
     }

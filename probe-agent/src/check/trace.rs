@@ -36,8 +36,8 @@ pub(super) struct Trace {
     pub(super) phases: Phases,
     pub(super) address: Option<SocketAddr>,
     pub(super) certificate: Option<CertificateDer<'static>>,
-    /// Of the certificates that were taken, those of former hops too, the one that ends first.
-    pub(super) taken: Option<Validity>,
+    /// Of the certificates that were accepted, those of former hops too, the one that ends first.
+    pub(super) validity: Option<Validity>,
     pub(super) status: Option<u16>,
     pub(super) redirects: Vec<String>,
     /// Whether a server wanted HTTP/1.1; then nothing else is offered for the rest of the check.
@@ -52,7 +52,7 @@ impl Trace {
             phases: Phases::default(),
             address: None,
             certificate: None,
-            taken: None,
+            validity: None,
             status: None,
             redirects: Vec::new(),
             http1_only: false,
@@ -88,7 +88,7 @@ impl Trace {
         redirects.push(to);
         *self = Self {
             redirects,
-            taken: self.taken,
+            validity: self.validity,
             http1_only: self.http1_only,
             ..Self::begin()
         };
@@ -116,7 +116,7 @@ impl Trace {
         Err(Box::new(Checked {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
-            certificate: self.taken,
+            certificate: self.validity,
             ..Checked::bare(outcome)
         }))
     }
@@ -135,7 +135,7 @@ impl Trace {
         Checked {
             phases: self.phases,
             observation,
-            certificate: self.taken,
+            certificate: self.validity,
             ..Checked::bare(verdict.outcome)
         }
     }

@@ -19,7 +19,7 @@ use crate::monitor::meaning::MeaningBytes;
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::problem::Problems;
 
-/// The capability to send pings, which an agent needs leave of its system for.
+/// The capability to send pings, which the agent's system must permit.
 pub const CAPABILITY: &str = "ping";
 /// How many packets are sent where the user says nothing.
 const PACKETS_DEFAULT: u8 = 3;

@@ -17,7 +17,7 @@ use super::Trust;
 use crate::check::failure::Failure;
 
 /// Most that are kept; when there are more, all are read anew.
-const KEPT_MAX: usize = 256;
+const CACHE_MAX: usize = 256;
 
 /// What a monitor's certificates amount to.
 #[derive(Clone, Default)]
@@ -30,16 +30,16 @@ pub(super) struct Own {
 
 /// Those that were read.
 #[derive(Default)]
-pub(super) struct Kept(Mutex<HashMap<OwnCertificates, Own>>);
+pub(super) struct Cache(Mutex<HashMap<OwnCertificates, Own>>);
 
-impl fmt::Debug for Kept {
+impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Among them are private keys.
-        f.debug_struct("Kept").finish_non_exhaustive()
+        f.debug_struct("Cache").finish_non_exhaustive()
     }
 }
 
-impl Kept {
+impl Cache {
     /// Reads a monitor's certificates, unless they are known. `roots` and `store` are what the agent trusts.
     pub(super) fn read(
         &self,
@@ -59,7 +59,7 @@ impl Kept {
             let text = format!("the agent cannot use the monitor's certificates: {wrong}");
             Failure::ours(ReasonCode::AgentCapability, text)
         })?;
-        if kept.len() >= KEPT_MAX {
+        if kept.len() >= CACHE_MAX {
             kept.clear();
         }
         kept.insert(own.clone(), read.clone());
@@ -82,14 +82,14 @@ fn read(own: &OwnCertificates, roots: &RootCertStore, store: &Trust) -> Result<O
         }
     };
     let client = own.client.as_ref();
-    let client = client.map(|client| shown(client, &store.provider));
+    let client = client.map(|client| client_identity(client, &store.provider));
     Ok(Own {
         trust,
         client: client.transpose()?,
     })
 }
 
-fn shown(
+fn client_identity(
     client: &ClientCertificate,
     provider: &CryptoProvider,
 ) -> Result<Arc<dyn ResolvesClientCert>, rustls::Error> {
