@@ -159,6 +159,9 @@ fn a_refused_monitor_says_all_that_is_wrong_and_a_late_one_what_it_would_change(
     assert_eq!(editor.send_form(form, &late, &[]).status, 303);
     let stored = up.cli().json(&["monitor", "show", "api"]);
     assert_eq!(stored["interval_seconds"], 30);
+    // An unreadable field is not compared as if it were empty.
+    let typed = [("quorum", "any"), ("every", "soon")];
+    assert_eq!(editor.send_form(form, &shown, &typed).status, 422);
     // Too late with the same is no conflict.
     assert_eq!(
         editor.send_form(form, &shown, &[("quorum", "any")]).status,

@@ -190,6 +190,7 @@ async fn take(asking: Asking<'_, v1::Channel>, edited: Option<Channel>, given: G
     let mut problems = Problems::none();
     let channel = asking.read(&given, &mut problems);
     if let Some(edited) = &edited
+        && problems.is_empty()
         && asking.is_late(&given)
     {
         return asking.too_late(given, &channel, now(edited));

@@ -285,6 +285,7 @@ async fn take(
     let spec = asking.read(&given, &mut problems);
     if let Some(id) = edited
         && !tries
+        && problems.is_empty()
         && asking.is_late(&given)
     {
         return asking.too_late(given, &spec, now(id));

@@ -155,6 +155,7 @@ async fn take(asking: Asking<'_, v1::Route>, edited: Option<RouteId>, given: Giv
     let mut problems = Problems::none();
     let route = asking.read(&given, &mut problems);
     if let Some(id) = edited
+        && problems.is_empty()
         && asking.is_late(&given)
     {
         return asking.too_late(given, &route, now(id));

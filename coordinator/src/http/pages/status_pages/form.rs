@@ -187,6 +187,7 @@ async fn take(
     let mut problems = Problems::none();
     let page = asking.read(&given, &mut problems);
     if let Some(id) = edited
+        && problems.is_empty()
         && asking.is_late(&given)
     {
         return asking.too_late(given, &page, now(id));
