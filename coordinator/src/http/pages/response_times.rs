@@ -131,7 +131,10 @@ impl Charts {
         let rendered = chart.render();
         let rendered = rendered.map_err(|e| CommandError::Unavailable(e.to_string()))?;
         let rendered = Rendered(rendered.into());
-        self.put(key, now, &rendered);
+        // The form leads here before the first result: that empty chart must not stay for a minute.
+        if now.since(monitor.created_at) >= KEPT {
+            self.put(key, now, &rendered);
+        }
         Ok(rendered)
     }
 }
