@@ -21,13 +21,12 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Summary};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{LATELY, Span, Spans, outages};
+use vigilmon_common::uptime::{DAY, LATELY, Span, Spans, outages};
 
 use super::format::{When, measured};
 use super::uptime::SPANS;
 use crate::engine::{CommandError, Handle};
 
-const DAY: Duration = Duration::from_hours(24);
 /// The width of a chart, in its own units.
 const WIDTH: i64 = 1000;
 /// The height of a chart, in its own units.

@@ -1,5 +1,4 @@
-//! Public status pages, and what machines read beside them: for everybody, without sign-in, cookies or
-//! scripts that they would need.
+//! Public status pages with their JSON summary, feed and badges. They need no sign-in, cookie or script.
 //!
 //! | path                                | what                                             |
 //! |-------------------------------------|--------------------------------------------------|
