@@ -15,7 +15,9 @@ class Site(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         now = time.time()
         status = 503 if now < away_until else 200
-        print(f"{now:.3f} {status}", flush=True)
+        # One write: print() writes the line end separately, and threads would mix their lines.
+        sys.stdout.write(f"{now:.3f} {status}\n")
+        sys.stdout.flush()
         self.answer(status)
 
     def do_POST(self) -> None:

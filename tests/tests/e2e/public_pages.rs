@@ -100,6 +100,8 @@ fn a_crowd_of_readers_costs_no_job_its_ping() {
         readers.join_all().await
     });
     let pages: Vec<usize> = pages.into_iter().map(|read| read.unwrap()).collect();
+    // While the jobs still ping: once paused, they are missed within seconds.
+    assert_eq!(up.cli().rows(&["incident", "list"]), [json!(null); 0]);
     let _quiet = crowd.pause();
     let seen = crowd.seen();
     let slowest = seen.iter().map(|seen| seen.slowest).max().unwrap();
@@ -113,7 +115,6 @@ fn a_crowd_of_readers_costs_no_job_its_ping() {
         let all: Vec<u64> = (1..=seen.sent).collect();
         assert_eq!(seen.answered, all, "{:?}", seen.refused);
     }
-    assert_eq!(up.cli().rows(&["incident", "list"]), [json!(null); 0]);
 }
 
 #[test]

@@ -83,7 +83,13 @@ fn uptime_is_the_outage_that_a_site_logged_and_a_restart_leaves_a_gap() {
     let deployed =
         background::post(&format!("{}/deploy", site.url), &HeaderMap::new(), AWAY).unwrap();
     assert_eq!(deployed.status, 202);
-    is("down");
+    // A slow machine can miss the few seconds of `down`; the incident stays.
+    wait::until_a_command_says("the outage is counted", SOON, || {
+        uptime(&cli)["outages"] == 1
+    });
+    wait::until_a_command_says("the incident is over", SOON, || {
+        cli.rows(&["incident", "list", "--open"]).is_empty()
+    });
     is("up");
     let incident = cli.rows(&["incident", "list"]).remove(0);
     let before = uptime(&cli);

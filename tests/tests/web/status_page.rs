@@ -24,7 +24,9 @@ fn apply(up: &Up, language: &str) {
 }
 
 fn is_down(up: &Up) -> bool {
-    !up.cli().rows(&["incident", "list", "--open"]).is_empty()
+    // Not any open incident: a regional one is up for the public.
+    let rows = up.cli().rows(&["monitor", "list"]);
+    rows.iter().any(|row| row["status"] == "down")
 }
 
 #[test]
