@@ -104,6 +104,11 @@ fn a_data_folder_of_format_1_opens_whole() {
     let (_, path) = ping.split_once("/ping/").unwrap();
     let answer = background::get(&up.url(&format!("/ping/{path}"))).unwrap();
     assert_eq!((answer.status, answer.body.as_str()), (200, "OK"));
+
+    let export = up.folder().join("export.yaml");
+    std::fs::write(&export, said["export"].as_str().unwrap()).unwrap();
+    let applied = cli.ok(&["apply", "-f", export.to_str().unwrap()]);
+    assert_eq!(applied, "no changes\n");
 }
 
 #[test]
