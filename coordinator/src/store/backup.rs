@@ -30,7 +30,7 @@ use super::error::Cause;
 use super::open::make;
 use super::record::Seal;
 use super::record::state;
-use super::sled_state::SledState;
+use super::sled_state;
 use super::{Entry, State, StoreError};
 
 /// The first line of every backup.
@@ -232,7 +232,7 @@ impl Backup {
         }
         let told_until = system::last_recovery(self.state.incidents.values(), OwnDowntime);
         let writes = state::restored(self.entries, epoch, self.heard, told_until);
-        make(&data.state(), |at| SledState::create_of(at, writes)).map_err(disk)
+        make(&data.state(), |at| sled_state::create_of(at, writes)).map_err(disk)
     }
 }
 

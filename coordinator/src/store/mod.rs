@@ -36,6 +36,7 @@ pub mod backup;
 mod change;
 mod data_dir;
 mod disk_history;
+mod disk_state;
 mod error;
 mod fjall_tables;
 mod history;
@@ -44,6 +45,7 @@ mod open;
 mod owner;
 mod record;
 mod sled_state;
+mod tables;
 
 pub use change::{
     AgentRecord, AgentTokenRecord, ApiTokenRecord, Change, CommitNo, PingKeyRecord, RegionRecord,
@@ -51,6 +53,7 @@ pub use change::{
 };
 pub use data_dir::{DataDir, DataDirError};
 pub use disk_history::DiskHistory;
+pub use disk_state::DiskState;
 pub use error::{Health, StoreError};
 pub use history::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,
@@ -59,7 +62,9 @@ pub use history::{
 };
 pub use open::{OpenError, Opened, open};
 pub use record::{Plain, Seal, SealError};
-pub use sled_state::SledState;
+
+/// The name of [`DiskState`] in the first release.
+pub type SledState = DiskState;
 
 /// A key of the state and its value, as engines keep them.
 pub type Entry = (Vec<u8>, Vec<u8>);

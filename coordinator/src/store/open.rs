@@ -16,8 +16,8 @@ use super::disk_history::{DiskHistory, Witness};
 use super::error::Cause;
 use super::owner::caught;
 use super::record::Seal;
-use super::sled_state::SledState;
-use super::{Entry, State, StateStore, StoreError, Stores};
+use super::sled_state;
+use super::{DiskState, Entry, State, StateStore, StoreError, Stores};
 
 /// Why the stores of a folder cannot be opened. The message names the folder and the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -93,7 +93,7 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
             let gone = "it is gone, while the history is there";
             return Err(of_state(Cause::new(gone)));
         }
-        let create = |folder: &Path| SledState::create(folder, fresh);
+        let create = |folder: &Path| sled_state::create(folder, fresh);
         make(&at, create).map_err(of_state)?;
     }
     // Opening mends what looks torn, which must not happen to what turns out to be damaged.
@@ -113,9 +113,9 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
 
 /// Opens the state; one with values that are larger than they may be now is written anew first. All
 /// of it is in memory at a start, and is small.
-async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(SledState, State), OpenError> {
-    let (store, state) = open_state(data, Arc::clone(&seal)).await?;
-    if !store.has_large_values() {
+async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, State), OpenError> {
+    let (store, state, has_large_values) = open_state(data, Arc::clone(&seal)).await?;
+    if !has_large_values {
         return Ok((store, state));
     }
     let at = data.state();
@@ -128,20 +128,24 @@ async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(SledState, S
         // It is as good as before, and splits what is written from now on.
         Err(error) => tracing::warn!(%error, "state not written anew in smaller parts"),
     }
-    open_state(data, seal).await
+    let (store, state, _) = open_state(data, seal).await?;
+    Ok((store, state))
 }
 
-async fn open_state(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(SledState, State), OpenError> {
+async fn open_state(
+    data: &DataDir,
+    seal: Arc<dyn Seal>,
+) -> Result<(DiskState, State, bool), OpenError> {
     let at = data.state();
     let damaged = |cause: Cause| refused(data, "state", &at, &cause);
-    let store = caught(|| SledState::open(&at, seal)).map_err(damaged)?;
+    let (store, has_large_values) = caught(|| sled_state::open(&at, seal)).map_err(damaged)?;
     let loaded = store.load().await;
     if loaded.is_err() {
         // Whatever it says now, the first error is the one to tell.
         let _ = store.close().await;
     }
     match loaded {
-        Ok(state) => Ok((store, state)),
+        Ok(state) => Ok((store, state, has_large_values)),
         Err(error @ StoreError::Unreadable { .. }) => Err(OpenError::Unreadable(error)),
         Err(error) => Err(damaged(Cause::new(error))),
     }
@@ -149,7 +153,7 @@ async fn open_state(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(SledState, S
 
 async fn open_history(
     data: &DataDir,
-    state_store: SledState,
+    state_store: DiskState,
     state: State,
 ) -> Result<Opened, OpenError> {
     let at = data.history();
@@ -255,7 +259,7 @@ fn replace(at: &Path, records: Vec<Entry>) -> Result<(), Cause> {
     let [whole, former] = replacement(at);
     let writes = records.into_iter().map(|(key, value)| (key, Some(value)));
     let writes = writes.collect();
-    make(&whole, |folder| SledState::create_of(folder, writes))?;
+    make(&whole, |folder| sled_state::create_of(folder, writes))?;
     fs::rename(at, &former)?;
     finish_replacing(at).inspect_err(|_| {
         if !at.exists() {

@@ -7,7 +7,7 @@
 //!   handle of our own before anything is acknowledged.
 //! - No stored value exceeds [`VALUE_MAX`]; a larger record is written in parts, in the same batch.
 //!   sled writes a leaf of up to 20 entries as one message, and one over 128 KiB goes to a file of its
-//!   own in `blobs/`, which nobody syncs. [`SledState::has_large_values`] finds stores from before
+//!   own in `blobs/`, which nobody syncs. [`open`] finds stores from before
 //!   this limit.
 //! - `open` may panic on a damaged file; so may anything after it. Both are errors here.
 //! - The cache is bounded explicitly, for its default is 1 GiB.
@@ -21,17 +21,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use vigilmon_common::id::Epoch;
-use vigilmon_runtime::fault;
 
+use super::disk_state::{DiskState, Tree};
 use super::error::Cause;
-use super::owner::{Engine, Failure, Owner, Reply, caught};
+use super::owner::{Failure, caught};
 use super::record::Seal;
-use super::record::state::{
-    Write, Writes, commit_key, first_write, is_pending, pending, pending_prefix, read, read_number,
-};
-use super::{Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError};
+use super::record::state::{Write, commit_key, first_write, pending_prefix, read_number};
+use super::{CommitNo, Entry};
 
 const CACHE_BYTES: u64 = 64 * 1024 * 1024;
 const FLUSH_EVERY_MS: u64 = 200;
@@ -44,178 +41,77 @@ const PART_MAX: usize = VALUE_MAX - COUNT_LEN;
 /// What keys of further parts begin with; no shard has this number.
 const PARTS: u8 = 0xff;
 
-/// The state in sled.
-pub struct SledState {
-    owner: Owner<Sled>,
-    seal: Arc<dyn Seal>,
-    syncs: Arc<AtomicU64>,
-    committed: Arc<AtomicU64>,
-    has_large_values: bool,
-}
-
-type Entries = Vec<Entry>;
-
-enum Request {
-    Load(Reply<Entries>),
-    /// The writes are taken when they are made.
-    Commit(Option<Writes>, Reply<CommitNo>),
-    Pending(usize, Reply<Vec<PendingRecord>>),
-    Size(Reply<u64>),
-}
-
 /// The database in the hands of its owner thread.
 struct Sled {
     db: sled::Db,
     /// The file that all is logged to, to sync it.
     log: File,
     syncs: Arc<AtomicU64>,
-    commit: CommitNo,
-    /// The newest commit, for whoever asks.
-    committed: Arc<AtomicU64>,
     /// How many further parts the records have that do not fit one value.
     parts: HashMap<Vec<u8>, u16>,
     /// Whether a value exceeded [`VALUE_MAX`] when it was opened, or a file was in `blobs/`.
     has_large: bool,
 }
 
-impl SledState {
-    /// Makes an empty store.
-    ///
-    /// # Errors
-    /// What went wrong.
-    pub(super) fn create(folder: &Path, epoch: Epoch) -> Result<(), Cause> {
-        Self::create_of(folder, vec![first_write(epoch)])
-    }
-
-    /// Makes a store of what another one held.
-    ///
-    /// # Errors
-    /// What went wrong.
-    pub(super) fn create_of(folder: &Path, writes: Vec<Write>) -> Result<(), Cause> {
-        let mut sled = Sled::open(folder)?;
-        sled.write(writes)?;
-        sled.close()
-    }
-
-    /// Opens a store that was made before.
-    ///
-    /// # Errors
-    /// What is wrong with it.
-    pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<Self, Cause> {
-        if !folder.join(LOG).exists() {
-            return Err(Cause::new(format!("its file `{LOG}` is gone")));
-        }
-        let sled = caught(|| Sled::open(folder))?;
-        if sled
-            .get(&first_write(Epoch::from_bytes([0; 16])).0)?
-            .is_none()
-        {
-            return Err(Cause::new("it has lost its records"));
-        }
-        let syncs = Arc::clone(&sled.syncs);
-        let committed = Arc::clone(&sled.committed);
-        let has_large_values = sled.has_large;
-        let failure = Failure::of("state", folder);
-        let owner = Owner::start("state-store", sled, failure)?;
-        Ok(Self {
-            owner,
-            seal,
-            syncs,
-            committed,
-            has_large_values,
-        })
-    }
-
-    /// Whether it held values when it was opened that sled may have put, or may put, into files that
-    /// nobody syncs: an earlier version wrote them. [`Self::create_of`] its records has none.
-    pub(super) const fn has_large_values(&self) -> bool {
-        self.has_large_values
-    }
-
-    /// All records, those on their way to the history included.
-    pub(super) async fn records(&self) -> Result<Vec<Entry>, StoreError> {
-        self.owner.ask(Request::Load).await
-    }
-
-    /// The newest acknowledged commit, as it grows.
-    pub(super) fn committed(&self) -> Arc<AtomicU64> {
-        Arc::clone(&self.committed)
-    }
-
-    /// How often the log file was synced.
-    #[must_use]
-    pub fn syncs(&self) -> u64 {
-        self.syncs.load(Ordering::Acquire)
-    }
+/// Makes an empty store.
+pub(super) fn create(folder: &Path, epoch: Epoch) -> Result<(), Cause> {
+    create_of(folder, vec![first_write(epoch)])
 }
 
-#[async_trait]
-impl StateStore for SledState {
-    async fn load(&self) -> Result<State, StoreError> {
-        let entries = self.owner.ask(Request::Load).await?;
-        let seal = Arc::clone(&self.seal);
-        let read = move || read(entries.into_iter(), &*seal);
-        let state = tokio::task::spawn_blocking(read).await;
-        let state = state.map_err(|e| self.owner.failure().note(e))??;
-        state.ok_or_else(|| self.owner.failure().note("it has lost its records"))
+/// Makes a store of what another one held.
+pub(super) fn create_of(folder: &Path, writes: Vec<Write>) -> Result<(), Cause> {
+    let mut sled = Sled::open(folder)?;
+    sled.write(writes)?;
+    sled.close()
+}
+
+/// Opens a store that was made before. Also says whether an earlier version wrote values that sled may
+/// put into files that nobody syncs; [`create_of`] its records has none.
+pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool), Cause> {
+    if !folder.join(LOG).exists() {
+        return Err(Cause::new(format!("its file `{LOG}` is gone")));
+    }
+    let sled = caught(|| Sled::open(folder))?;
+    let (epoch_key, _) = first_write(Epoch::from_bytes([0; 16]));
+    if sled.get(&epoch_key)?.is_none() {
+        return Err(Cause::new("it has lost its records"));
+    }
+    let commit = sled.get(&commit_key())?.map(|value| read_number(&value));
+    let commit = CommitNo(commit.transpose().map_err(Cause::new)?.unwrap_or(0));
+    let has_large_values = sled.has_large;
+    let state = DiskState::on(Box::new(sled), commit, seal, Failure::of("state", folder))?;
+    Ok((state, has_large_values))
+}
+
+impl Tree for Sled {
+    fn commit(&mut self, writes: Vec<Write>, _: CommitNo) -> Result<(), Cause> {
+        self.write(writes)
     }
 
-    async fn export(&self) -> Result<Vec<Entry>, StoreError> {
-        let mut entries = self.owner.ask(Request::Load).await?;
-        entries.retain(|(key, _)| !is_pending(key));
+    fn entries(&self) -> Result<Vec<Entry>, Cause> {
+        let mut entries = Vec::new();
+        for entry in self.db.range(..[PARTS]) {
+            let (key, head) = entry.map_err(cause)?;
+            entries.push((key.to_vec(), self.join(&key, &head)?));
+        }
         Ok(entries)
     }
 
-    async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError> {
-        let writes = Writes::of(changes, &*self.seal);
-        self.owner
-            .ask(|reply| Request::Commit(Some(writes), reply))
-            .await
-    }
-
-    async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError> {
-        self.owner.ask(|reply| Request::Pending(limit, reply)).await
-    }
-
-    async fn size(&self) -> Result<u64, StoreError> {
-        self.owner.ask(Request::Size).await
-    }
-
-    fn health(&self) -> &Health {
-        self.owner.failure().health()
-    }
-
-    async fn close(&self) -> Result<(), StoreError> {
-        self.owner.close().await
-    }
-}
-
-impl Engine for Sled {
-    type Request = Request;
-
-    fn serve(&mut self, group: &mut [Request]) -> Result<(), Cause> {
-        self.commit_all(group)?;
-        for request in group {
-            match request {
-                Request::Commit(..) => {}
-                Request::Load(reply) => reply.answer(Ok(self.entries()?)),
-                Request::Pending(limit, reply) => reply.answer(self.pending(*limit)?),
-                Request::Size(reply) => {
-                    let size = self.db.size_on_disk().map_err(cause)?;
-                    reply.answer(Ok(size));
-                }
-            }
+    fn pending(&self, limit: usize) -> Result<Vec<Entry>, Cause> {
+        let mut entries = Vec::new();
+        for entry in self.db.scan_prefix(pending_prefix()).take(limit) {
+            let (key, head) = entry.map_err(cause)?;
+            entries.push((key.to_vec(), self.join(&key, &head)?));
         }
-        Ok(())
+        Ok(entries)
     }
 
-    fn refuse(request: &mut Request, error: StoreError) {
-        match request {
-            Request::Load(reply) => reply.answer(Err(error)),
-            Request::Commit(_, reply) => reply.answer(Err(error)),
-            Request::Pending(_, reply) => reply.answer(Err(error)),
-            Request::Size(reply) => reply.answer(Err(error)),
-        }
+    fn size(&self) -> Result<u64, Cause> {
+        self.db.size_on_disk().map_err(cause)
+    }
+
+    fn syncs(&self) -> Arc<AtomicU64> {
+        Arc::clone(&self.syncs)
     }
 
     fn close(&mut self) -> Result<(), Cause> {
@@ -259,15 +155,9 @@ impl Sled {
             db,
             log,
             syncs: Arc::default(),
-            commit: CommitNo::default(),
-            committed: Arc::default(),
             parts: HashMap::new(),
             has_large: false,
         };
-        if let Some(commit) = sled.get(&commit_key())? {
-            sled.commit = CommitNo(read_number(&commit).map_err(Cause::new)?);
-            sled.committed.store(sled.commit.0, Ordering::Release);
-        }
         sled.has_large = fs::read_dir(folder.join(BLOBS))?.next().is_some();
         for entry in sled.db.iter() {
             let (key, value) = entry.map_err(cause)?;
@@ -279,32 +169,6 @@ impl Sled {
             }
         }
         Ok(sled)
-    }
-
-    /// Commits all that the group wants committed, at once, and answers those requests.
-    fn commit_all(&mut self, group: &mut [Request]) -> Result<(), Cause> {
-        let mut writes = Vec::new();
-        let mut last = self.commit;
-        for request in group.iter_mut() {
-            if let Request::Commit(own, _) = request {
-                last = CommitNo(last.0 + 1);
-                writes.extend(own.take().into_iter().flat_map(|own| own.numbered(last)));
-            }
-        }
-        if last == self.commit {
-            return Ok(());
-        }
-        fault::point("state-before-commit");
-        self.write(writes)?;
-        self.committed.store(last.0, Ordering::Release);
-        fault::point("state-after-commit");
-        for request in group {
-            if let Request::Commit(_, reply) = request {
-                self.commit = CommitNo(self.commit.0 + 1);
-                reply.answer(Ok(self.commit));
-            }
-        }
-        Ok(())
     }
 
     fn write(&mut self, writes: Vec<(Vec<u8>, Option<Vec<u8>>)>) -> Result<(), Cause> {
@@ -365,27 +229,6 @@ impl Sled {
         }
         Ok(value)
     }
-
-    fn entries(&self) -> Result<Entries, Cause> {
-        let mut entries = Vec::new();
-        for entry in self.db.range(..[PARTS]) {
-            let (key, head) = entry.map_err(cause)?;
-            entries.push((key.to_vec(), self.join(&key, &head)?));
-        }
-        Ok(entries)
-    }
-
-    fn pending(&self, limit: usize) -> Result<Result<Vec<PendingRecord>, StoreError>, Cause> {
-        let mut records = Vec::new();
-        for entry in self.db.scan_prefix(pending_prefix()).take(limit) {
-            let (key, head) = entry.map_err(cause)?;
-            match pending(&key, &self.join(&key, &head)?) {
-                Ok((id, record)) => records.push(PendingRecord { id, record }),
-                Err(unreadable) => return Ok(Err(unreadable)),
-            }
-        }
-        Ok(Ok(records))
-    }
 }
 
 fn part_key(key: &[u8], n: u16) -> Vec<u8> {
@@ -425,14 +268,19 @@ pub(super) fn create_in_large_parts(folder: &Path, records: &[Entry]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::Plain;
+    use crate::store::disk_state::{Request, Writer};
+    use crate::store::owner::{Engine, Reply};
+    use crate::store::record::state::Writes;
+    use crate::store::{Change, Plain};
 
     #[test]
     fn a_group_of_commits_costs_one_sync() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().join("state");
-        SledState::create(&folder, Epoch::from_bytes([1; 16])).unwrap();
-        let mut sled = Sled::open(&folder).unwrap();
+        create(&folder, Epoch::from_bytes([1; 16])).unwrap();
+        let sled = Sled::open(&folder).unwrap();
+        let syncs = sled.syncs();
+        let mut sled = Writer::new(Box::new(sled), CommitNo(0));
         for expected in 1..=3 {
             let commit = |n| {
                 let changes = vec![Change::SetRevision(n)];
@@ -440,11 +288,11 @@ mod tests {
             };
             let mut group: Vec<_> = (0..100).map(commit).collect();
             sled.serve(&mut group).unwrap();
-            assert_eq!(sled.syncs.load(Ordering::Acquire), expected);
+            assert_eq!(syncs.load(Ordering::Acquire), expected);
             assert_eq!(sled.commit, CommitNo(expected * 100));
         }
         sled.serve(&mut [Request::Size(Reply::unheard())]).unwrap();
-        assert_eq!(sled.syncs.load(Ordering::Acquire), 3, "reading needs none");
+        assert_eq!(syncs.load(Ordering::Acquire), 3, "reading needs none");
     }
 
     fn blobs(folder: &Path) -> usize {

@@ -7,8 +7,8 @@ use vigilmon_common::time::Time;
 use super::key;
 use super::read::unreadable;
 use crate::store::error::Cause;
-use crate::store::fjall_tables::{Put, Table, Tables};
 use crate::store::record::{self, Stored};
+use crate::store::tables::{Put, Table, Tables};
 use crate::store::{EventRecord, PendingId};
 
 /// The cursor of the newest event that was dropped.
@@ -18,7 +18,7 @@ const DROP_MAX: usize = 1000;
 
 /// Events behind a cursor, oldest first.
 pub(super) fn after(
-    tables: &Tables,
+    tables: &dyn Tables,
     after: PendingId,
     limit: usize,
 ) -> Result<Vec<EventRecord>, Cause> {
@@ -36,7 +36,7 @@ pub(super) fn after(
 }
 
 /// Up to which cursor events were dropped.
-pub(super) fn dropped(tables: &Tables) -> Result<PendingId, Cause> {
+pub(super) fn dropped(tables: &dyn Tables) -> Result<PendingId, Cause> {
     match tables.get(Table::Meta, DROPPED)? {
         Some(value) => Ok(read(&value)?.cursor),
         None => Ok(PendingId::START),
@@ -44,7 +44,7 @@ pub(super) fn dropped(tables: &Tables) -> Result<PendingId, Cause> {
 }
 
 /// Drops the events of before a time; one that is younger ends it.
-pub(super) fn drop_before(tables: &Tables, time: Time) -> Result<(), Cause> {
+pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     loop {
         let mut puts: Vec<Put> = Vec::new();
         let mut newest = None;

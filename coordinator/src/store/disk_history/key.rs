@@ -6,6 +6,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
 use crate::store::history::kept_under;
+pub(super) use crate::store::tables::END;
 use crate::store::{DeliveryPlace, HistoryNo, PendingId};
 
 /// Collects the parts of a key.
@@ -50,9 +51,6 @@ pub(super) fn behind(prefix: &[u8]) -> Vec<u8> {
     }
     end
 }
-
-/// Behind every key.
-pub(super) const END: &[u8] = &[u8::MAX; 64];
 
 pub(super) fn chunk(no: HistoryNo) -> Vec<u8> {
     Key::new().number(no.0).done()

@@ -13,8 +13,8 @@ use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, outages};
 use super::key;
 use super::read::unreadable;
 use crate::store::error::Cause;
-use crate::store::fjall_tables::{Put, Table, Tables};
 use crate::store::record::{self, Stored};
+use crate::store::tables::{Put, Table, Tables};
 
 /// Most marks that are dropped at once.
 const DROP_MAX: usize = 1000;
@@ -41,7 +41,7 @@ pub(super) fn of_incident(incident: &Incident) -> Vec<Put> {
 }
 
 /// Brings along the outages of incidents that came before there were marks.
-pub(super) fn begin(tables: &Tables) -> Result<(), Cause> {
+pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
     if tables.last_key(Table::Marks)?.is_some() {
         return Ok(());
     }
@@ -59,7 +59,7 @@ pub(super) fn begin(tables: &Tables) -> Result<(), Cause> {
 }
 
 /// All that did not end before a time.
-pub(super) fn since(tables: &Tables, time: Time) -> Result<Vec<Mark>, Cause> {
+pub(super) fn since(tables: &dyn Tables, time: Time) -> Result<Vec<Mark>, Cause> {
     let mut found = Vec::new();
     let from = key::marks(time - RUNNING_MAX);
     tables.scan(Table::Marks, (&from, key::END), false, |_, value| {
@@ -70,7 +70,7 @@ pub(super) fn since(tables: &Tables, time: Time) -> Result<Vec<Mark>, Cause> {
 }
 
 /// Drops what ended before a time.
-pub(super) fn drop_before(tables: &Tables, time: Time) -> Result<(), Cause> {
+pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     let end = key::marks(time);
     loop {
         let mut puts: Vec<Put> = Vec::new();

@@ -41,9 +41,10 @@ use vigilmon_common::uptime::Mark;
 use vigilmon_runtime::fault;
 
 use super::error::Cause;
-use super::fjall_tables::{Put, Table, Tables};
+use super::fjall_tables::FjallTables;
 use super::owner::{Engine, Failure, Owner, Reply, caught};
 use super::record::{self, results};
+use super::tables::{Put, Table, Tables};
 use super::{
     AssignmentSpan, AuditEntry, Chunk, CommitNo, DeliveryPlace, DeliveryRecord, EventRecord,
     Health, HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery,
@@ -59,7 +60,7 @@ const WITNESS: &[u8] = b"witness";
 pub struct DiskHistory {
     owner: Owner<Writer>,
     /// Taken when the store is closed.
-    tables: Mutex<Option<Arc<Tables>>>,
+    tables: Mutex<Option<Arc<dyn Tables>>>,
     /// One sealing, summarising or dropping at a time.
     sealing: Arc<Mutex<()>>,
     last: Arc<AtomicU64>,
@@ -78,12 +79,12 @@ enum Request {
 
 /// The tables in the hands of the owner thread.
 struct Writer {
-    tables: Arc<Tables>,
+    tables: Arc<dyn Tables>,
     last: Arc<AtomicU64>,
     groups: pings::Groups,
     last_ping: Arc<AtomicU64>,
     syncs: Arc<AtomicU64>,
-    witness: Witness,
+    witness: Option<Witness>,
 }
 
 /// What the history remembers of the state, so that a state that lost commits is noticed.
@@ -96,13 +97,26 @@ pub(super) struct Witness {
     pub(super) written: u64,
 }
 
+impl Witness {
+    /// What notes the state's newest commit, unless that is noted.
+    fn news(&mut self) -> Option<Put> {
+        let committed = self.committed.load(Ordering::Acquire);
+        (committed > self.written).then(|| {
+            self.written = committed;
+            let mut value = self.epoch.as_bytes().to_vec();
+            value.extend(committed.to_be_bytes());
+            (Table::Meta, WITNESS.to_vec(), Some(value))
+        })
+    }
+}
+
 impl DiskHistory {
     /// Makes an empty history.
     ///
     /// # Errors
     /// What went wrong.
     pub(super) fn create(folder: &Path) -> Result<(), Cause> {
-        Tables::open(folder)?.write(Vec::new(), true)
+        FjallTables::open(folder)?.write(Vec::new(), true)
     }
 
     /// Opens a history that was made before.
@@ -110,12 +124,21 @@ impl DiskHistory {
     /// # Errors
     /// What is wrong with it.
     pub(super) fn open(folder: &Path, witness: Witness) -> Result<Self, Cause> {
-        let tables = Arc::new(caught(|| Tables::open(folder))?);
-        caught(|| marks::begin(&tables))?;
-        let newest = caught(|| newest(&tables))?;
-        caught(|| summaries::begin(&tables))?;
+        let tables = Arc::new(caught(|| FjallTables::open(folder))?);
+        Self::on(tables, Some(witness), Failure::of("history", folder))
+    }
+
+    /// The history in these tables. It needs a witness where the state can lose commits apart from it.
+    pub(super) fn on(
+        tables: Arc<dyn Tables>,
+        witness: Option<Witness>,
+        failure: Failure,
+    ) -> Result<Self, Cause> {
+        caught(|| marks::begin(&*tables))?;
+        let newest = caught(|| newest(&*tables))?;
+        caught(|| summaries::begin(&*tables))?;
         let last = Arc::new(AtomicU64::new(newest.0));
-        let groups = caught(|| pings::Groups::load(&tables))?;
+        let groups = caught(|| pings::Groups::load(&*tables))?;
         let last_ping = Arc::new(AtomicU64::new(groups.last()));
         let syncs = Arc::<AtomicU64>::default();
         let writer = Writer {
@@ -126,7 +149,6 @@ impl DiskHistory {
             syncs: Arc::clone(&syncs),
             witness,
         };
-        let failure = Failure::of("history", folder);
         let owner = Owner::start("history-store", writer, failure)?;
         Ok(Self {
             owner,
@@ -156,7 +178,7 @@ impl DiskHistory {
         self.syncs.load(Ordering::Acquire)
     }
 
-    fn tables(&self) -> Result<Arc<Tables>, StoreError> {
+    fn tables(&self) -> Result<Arc<dyn Tables>, StoreError> {
         self.health().check()?;
         let tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
         tables
@@ -180,17 +202,17 @@ impl DiskHistory {
     /// Runs something on the tables, off the threads of the runtime.
     async fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Tables) -> Result<T, Cause> + Send + 'static,
+        work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
     ) -> Result<T, StoreError> {
         let tables = self.tables()?;
-        let done = tokio::task::spawn_blocking(move || caught(|| work(&tables))).await;
+        let done = tokio::task::spawn_blocking(move || caught(|| work(&*tables))).await;
         let done = done.unwrap_or_else(|e| Err(Cause::new(e)));
         done.map_err(|cause| self.owner.failure().note(cause))
     }
 }
 
 /// The number of the newest group, in the log or sealed.
-fn newest(tables: &Tables) -> Result<HistoryNo, Cause> {
+fn newest(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let logged = tables.last_key(Table::Log)?;
     let logged = logged
         .and_then(|key| key::chunk_no(&key))
@@ -377,7 +399,7 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn size(&self) -> Result<u64, StoreError> {
-        self.run(Tables::size).await
+        self.run(|tables| tables.size()).await
     }
 
     fn health(&self) -> &Health {
@@ -452,13 +474,7 @@ impl Engine for Writer {
                 Request::ForgetPings(up_to, _) => puts.append(&mut self.groups.forget(*up_to)),
             }
         }
-        let committed = self.witness.committed.load(Ordering::Acquire);
-        if committed > self.witness.written {
-            let mut value = self.witness.epoch.as_bytes().to_vec();
-            value.extend(committed.to_be_bytes());
-            puts.push((Table::Meta, WITNESS.to_vec(), Some(value)));
-            self.witness.written = committed;
-        }
+        puts.extend(self.witness.as_mut().and_then(Witness::news));
         fault::point("history-before-commit");
         self.tables.write(puts, true)?;
         self.syncs.fetch_add(1, Ordering::AcqRel);
@@ -501,16 +517,16 @@ mod tests {
     fn a_group_of_appends_costs_one_sync() {
         let folder = tempfile::tempdir().unwrap();
         let mut writer = Writer {
-            tables: Arc::new(Tables::open(folder.path()).unwrap()),
+            tables: Arc::new(FjallTables::open(folder.path()).unwrap()),
             last: Arc::default(),
             groups: pings::Groups::default(),
             last_ping: Arc::default(),
             syncs: Arc::default(),
-            witness: Witness {
+            witness: Some(Witness {
                 epoch: Epoch::from_bytes([1; 16]),
                 committed: Arc::new(AtomicU64::new(5)),
                 written: 0,
-            },
+            }),
         };
         for expected in 1..=3 {
             let append = |_| Request::Append(vec![1, 2, 3], Reply::unheard());

@@ -17,9 +17,9 @@ use super::key;
 use super::read::unreadable;
 use crate::store::StoredPing;
 use crate::store::error::Cause;
-use crate::store::fjall_tables::{Put, Table, Tables};
 use crate::store::history::ping_place;
 use crate::store::record::{self, Stored, pings};
+use crate::store::tables::{Put, Table, Tables};
 
 /// The numbers of a group's first and last ping.
 pub(super) type Span = (u64, u64);
@@ -30,7 +30,7 @@ pub(super) struct Groups(VecDeque<Span>);
 
 impl Groups {
     /// Those that are stored.
-    pub(super) fn load(tables: &Tables) -> Result<Self, Cause> {
+    pub(super) fn load(tables: &dyn Tables) -> Result<Self, Cause> {
         let mut groups = VecDeque::new();
         tables.scan(Table::PingLog, (&[], key::END), false, |key, _| {
             groups.push_back(span(key)?);
@@ -98,7 +98,7 @@ fn bodies_dropped(bodies: Vec<u64>) -> impl Iterator<Item = Put> {
 
 /// What removes a heartbeat's pings.
 pub(super) fn removed(
-    tables: &Tables,
+    tables: &dyn Tables,
     heartbeat: MonitorId,
     bodies: Vec<u64>,
 ) -> Result<Vec<Put>, Cause> {
@@ -113,7 +113,7 @@ pub(super) fn removed(
 }
 
 /// Pings of the log above a number.
-pub(super) fn replay(tables: &Tables, after: u64, limit: usize) -> Result<Vec<Ping>, Cause> {
+pub(super) fn replay(tables: &dyn Tables, after: u64, limit: usize) -> Result<Vec<Ping>, Cause> {
     let first = after.saturating_add(1);
     // The group that holds it may have begun before it.
     let mut from = key::ping_group((first, 0));
@@ -136,7 +136,11 @@ pub(super) fn replay(tables: &Tables, after: u64, limit: usize) -> Result<Vec<Pi
 }
 
 /// A heartbeat's last pings, newest first.
-pub(super) fn of(tables: &Tables, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, Cause> {
+pub(super) fn of(
+    tables: &dyn Tables,
+    heartbeat: MonitorId,
+    limit: usize,
+) -> Result<Vec<Ping>, Cause> {
     let mut found: Vec<Ping> = Vec::with_capacity(PINGS_KEPT);
     let prefix = key::pings(heartbeat);
     let range = (prefix.as_slice(), &*key::behind(&prefix));
@@ -150,7 +154,7 @@ pub(super) fn of(tables: &Tables, heartbeat: MonitorId, limit: usize) -> Result<
 }
 
 /// What is kept of a ping's body.
-pub(super) fn body(tables: &Tables, seq: u64) -> Result<Option<Bytes>, Cause> {
+pub(super) fn body(tables: &dyn Tables, seq: u64) -> Result<Option<Bytes>, Cause> {
     let value = tables.get(Table::PingBodies, &key::ping_body(seq))?;
     let body = value.map(pings::decode_body).transpose();
     body.map_err(unreadable("ping's body"))

@@ -9,9 +9,9 @@ use vigilmon_common::time::Time;
 
 use super::key;
 use crate::store::error::Cause;
-use crate::store::fjall_tables::{Table, Tables};
 use crate::store::history::day_of;
 use crate::store::record::{self, Invalid, Stored, results};
+use crate::store::tables::{Table, Tables};
 use crate::store::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, PendingId,
     RegionResult, ResultQuery,
@@ -25,7 +25,11 @@ pub(super) fn unreadable(what: &'static str) -> impl Fn(Invalid) -> Cause {
     move |e| Cause::new(format!("a {what} cannot be read: {}", e.0))
 }
 
-pub(super) fn replay(tables: &Tables, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, Cause> {
+pub(super) fn replay(
+    tables: &dyn Tables,
+    after: HistoryNo,
+    limit: usize,
+) -> Result<Vec<Chunk>, Cause> {
     let from = key::chunk(HistoryNo(after.0.saturating_add(1)));
     let mut chunks = Vec::new();
     tables.scan(Table::Log, (&from, key::END), false, |key, value| {
@@ -45,7 +49,10 @@ pub(super) fn replay(tables: &Tables, after: HistoryNo, limit: usize) -> Result<
     Ok(chunks)
 }
 
-pub(super) fn results(tables: &Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
+pub(super) fn results(
+    tables: &dyn Tables,
+    query: &ResultQuery,
+) -> Result<Vec<RegionResult>, Cause> {
     // The log before the blocks: what is sealed meanwhile is met twice rather than never.
     let mut found = logged(tables, query)?;
     let mut days = tables.days();
@@ -58,7 +65,7 @@ pub(super) fn results(tables: &Tables, query: &ResultQuery) -> Result<Vec<Region
     Ok(query.select(found))
 }
 
-fn logged(tables: &Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
+fn logged(tables: &dyn Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
     let mut found = Vec::new();
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
         let head = results::Head::read(value).map_err(unreadable("group of results"))?;
@@ -79,7 +86,7 @@ fn take(value: &[u8], query: &ResultQuery, found: &mut Vec<RegionResult>) -> Res
 
 /// Adds a day's results from its last hour back, until there are enough.
 fn sealed(
-    tables: &Tables,
+    tables: &dyn Tables,
     query: &ResultQuery,
     day: i64,
     found: &mut Vec<RegionResult>,
@@ -120,7 +127,7 @@ fn has_enough(query: &ResultQuery, found: &[RegionResult], seen_from: Time) -> b
 
 /// Records of a table from `to` back.
 fn newest_first<T: Stored>(
-    tables: &Tables,
+    tables: &dyn Tables,
     table: Table,
     (from, to): (&[u8], &[u8]),
     limit: usize,
@@ -137,7 +144,7 @@ fn newest_first<T: Stored>(
 }
 
 pub(super) fn incidents(
-    tables: &Tables,
+    tables: &dyn Tables,
     monitor: Option<MonitorId>,
     before: Time,
     limit: usize,
@@ -166,7 +173,7 @@ pub(super) fn incidents(
 }
 
 pub(super) fn audit(
-    tables: &Tables,
+    tables: &dyn Tables,
     (at, place): (Time, PendingId),
     limit: usize,
 ) -> Result<Vec<AuditEntry>, Cause> {
@@ -175,7 +182,7 @@ pub(super) fn audit(
 }
 
 pub(super) fn deliveries(
-    tables: &Tables,
+    tables: &dyn Tables,
     channel: ChannelId,
     before: DeliveryPlace,
     limit: usize,
@@ -187,7 +194,7 @@ pub(super) fn deliveries(
 }
 
 pub(super) fn spans(
-    tables: &Tables,
+    tables: &dyn Tables,
     monitor: MonitorId,
     from: Time,
     to: Time,

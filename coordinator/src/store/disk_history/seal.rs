@@ -12,9 +12,9 @@ use vigilmon_common::time::Time;
 use super::read::unreadable;
 use super::{SEALED, key, summaries};
 use crate::store::error::Cause;
-use crate::store::fjall_tables::{Put, Table, Tables};
 use crate::store::history::{day_of, hour_of_day};
 use crate::store::record::results;
+use crate::store::tables::{Put, Table, Tables};
 use crate::store::{HistoryNo, RegionResult, SEAL_AGE};
 
 /// Most results of one pass.
@@ -23,13 +23,13 @@ const PASS_MAX: usize = 1_000_000;
 const PART_MAX: usize = 100_000;
 
 /// The number up to which groups were sealed.
-pub(super) fn sealed(tables: &Tables) -> Result<HistoryNo, Cause> {
+pub(super) fn sealed(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let value = tables.get(Table::Meta, SEALED)?;
     Ok(value.and_then(|no| key::chunk_no(&no)).unwrap_or_default())
 }
 
 /// Seals groups up to `applied` whose results are old enough; returns how many results.
-pub(super) fn seal(tables: &Tables, applied: HistoryNo, now: Time) -> Result<usize, Cause> {
+pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result<usize, Cause> {
     let mut taken = 0;
     loop {
         let first = HistoryNo(sealed(tables)?.0 + 1);
@@ -58,7 +58,12 @@ struct Pass {
     results: usize,
 }
 
-fn choose(tables: &Tables, first: HistoryNo, applied: HistoryNo, now: Time) -> Result<Pass, Cause> {
+fn choose(
+    tables: &dyn Tables,
+    first: HistoryNo,
+    applied: HistoryNo,
+    now: Time,
+) -> Result<Pass, Cause> {
     let mut pass = Pass::default();
     let range = (
         &*key::chunk(first),
@@ -79,7 +84,7 @@ fn choose(tables: &Tables, first: HistoryNo, applied: HistoryNo, now: Time) -> R
 
 /// The results of those monitors that belong to a part.
 fn read_part(
-    tables: &Tables,
+    tables: &dyn Tables,
     first: HistoryNo,
     last: HistoryNo,
     part: usize,
@@ -102,7 +107,7 @@ fn read_part(
 }
 
 fn write_blocks(
-    tables: &Tables,
+    tables: &dyn Tables,
     mut all: Vec<RegionResult>,
     first: HistoryNo,
     now: Time,

@@ -16,9 +16,9 @@ use vigilmon_common::time::Time;
 use super::key;
 use super::read::unreadable;
 use crate::store::error::Cause;
-use crate::store::fjall_tables::{Put, Table, Tables};
 use crate::store::history::{day_of, hour_of_day, is_due, month_of};
 use crate::store::record::{results, summaries};
+use crate::store::tables::{Put, Table, Tables};
 
 /// Since when results are there: those of before were dropped.
 const RESULTS_FROM: &[u8] = b"results-from";
@@ -30,7 +30,7 @@ const STEP_RESULTS: usize = 20_000;
 const STEP_MONITORS: usize = 500;
 
 /// Notes all hours that are there, when a history is opened that has no summaries yet.
-pub(super) fn begin(tables: &Tables) -> Result<(), Cause> {
+pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
     if tables.get(Table::Meta, BEGUN)?.is_some() {
         return Ok(());
     }
@@ -52,7 +52,7 @@ fn whole(hour: Time) -> Put {
 
 /// What is to be written with new blocks of an hour.
 pub(super) fn notes(
-    tables: &Tables,
+    tables: &dyn Tables,
     hour: Time,
     monitors: impl Iterator<Item = MonitorId>,
     now: Time,
@@ -87,7 +87,7 @@ impl Step {
     }
 
     /// Summarises an hour of a monitor.
-    fn take(&mut self, tables: &Tables, monitor: MonitorId, hour: Time) -> Result<(), Cause> {
+    fn take(&mut self, tables: &dyn Tables, monitor: MonitorId, hour: Time) -> Result<(), Cause> {
         let mut found = Vec::new();
         sealed(tables, monitor, hour, &mut found)?;
         self.results += found.len();
@@ -107,7 +107,7 @@ impl Step {
     /// Summarises an hour of all monitors from a key of its day on.
     fn take_all(
         &mut self,
-        tables: &Tables,
+        tables: &dyn Tables,
         hour: Time,
         note: Vec<u8>,
         mut from: Vec<u8>,
@@ -132,7 +132,7 @@ impl Step {
 }
 
 /// Summarises some of what is noted and old enough, the oldest first; whether there was anything.
-pub(super) fn step(tables: &Tables, now: Time) -> Result<bool, Cause> {
+pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
     let mut notes = Vec::new();
     tables.scan(Table::Unsummarised, (&[], key::END), false, |key, from| {
         let (hour, monitor) = parts(key)?;
@@ -168,7 +168,7 @@ fn parts(note: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
 
 /// Adds a monitor's sealed results of an hour.
 fn sealed(
-    tables: &Tables,
+    tables: &dyn Tables,
     monitor: MonitorId,
     hour: Time,
     found: &mut Vec<Timing>,
@@ -183,7 +183,7 @@ fn sealed(
 
 /// A monitor's response times: of summaries, and of results from where the span says.
 pub(super) fn response_times(
-    tables: &Tables,
+    tables: &dyn Tables,
     monitor: MonitorId,
     span: SteppedSpan,
 ) -> Result<Points, Cause> {
@@ -207,7 +207,7 @@ pub(super) fn response_times(
 }
 
 fn logged(
-    tables: &Tables,
+    tables: &dyn Tables,
     monitor: MonitorId,
     span: SteppedSpan,
 ) -> Result<BTreeMap<Time, Vec<Timing>>, Cause> {
@@ -229,7 +229,7 @@ fn logged(
 }
 
 fn summarised(
-    tables: &Tables,
+    tables: &dyn Tables,
     monitor: MonitorId,
     span: SteppedSpan,
     points: &mut Points,
@@ -255,14 +255,14 @@ fn summarised(
     Ok(())
 }
 
-fn results_from(tables: &Tables) -> Result<Time, Cause> {
+fn results_from(tables: &dyn Tables) -> Result<Time, Cause> {
     let value = tables.get(Table::Meta, RESULTS_FROM)?;
     let from = value.and_then(|value| key::time_of(&value));
     Ok(from.unwrap_or(Time::from_millis(i64::MIN)))
 }
 
 /// Drops the results of all days that ended before a time, save those that are not summarised yet.
-pub(super) fn drop_results(tables: &Tables, time: Time) -> Result<(), Cause> {
+pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     let mut past = tables.days();
     past.retain(|day| *day < day_of(time));
     if past.is_empty() {
@@ -294,7 +294,7 @@ pub(super) fn drop_results(tables: &Tables, time: Time) -> Result<(), Cause> {
 }
 
 /// Drops the summaries of all months that ended before a time.
-pub(super) fn drop_summaries(tables: &Tables, time: Time) -> Result<(), Cause> {
+pub(super) fn drop_summaries(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     let past = tables.months().into_iter();
     let mut past = past.filter(|month| *month < month_of(time));
     past.try_for_each(|month| tables.drop_table(Table::Month(month)))
@@ -305,9 +305,10 @@ mod tests {
     use super::*;
     use crate::store::HistoryNo;
     use crate::store::disk_history::seal;
+    use crate::store::fjall_tables::FjallTables;
     use crate::store::tests::samples::{self, DAY_START};
 
-    fn hours(tables: &Tables, monitor: u64, results_from: Time) -> Points {
+    fn hours(tables: &dyn Tables, monitor: u64, results_from: Time) -> Points {
         let span = SteppedSpan {
             from: DAY_START,
             to: DAY_START + HOUR * 24,
@@ -320,7 +321,7 @@ mod tests {
     #[test]
     fn what_a_version_without_summaries_left_is_summarised() {
         let folder = tempfile::tempdir().unwrap();
-        let tables = Tables::open(folder.path()).unwrap();
+        let tables: &dyn Tables = &FjallTables::open(folder.path()).unwrap();
         // More monitors than a step takes.
         let monitors = STEP_MONITORS as u64 * 2 + 7;
         let group: Vec<_> = (0..monitors)
@@ -331,7 +332,7 @@ mod tests {
         let log = (Table::Log, no, Some(results::encode(group.iter())));
         tables.write(vec![log], false).unwrap();
         let now = DAY_START + HOUR * 24 * 3;
-        seal::seal(&tables, HistoryNo(1), now).unwrap();
+        seal::seal(tables, HistoryNo(1), now).unwrap();
         let mut noted = Vec::new();
         let all = (&[][..], key::END);
         let note = |key: &[u8], _: &[u8]| {
@@ -341,19 +342,19 @@ mod tests {
         tables.scan(Table::Unsummarised, all, false, note).unwrap();
         tables.write(noted, false).unwrap();
 
-        begin(&tables).unwrap();
+        begin(tables).unwrap();
         let mut steps = 0;
-        while step(&tables, now).unwrap() {
+        while step(tables, now).unwrap() {
             steps += 1;
         }
         assert!(steps > 4, "{steps} steps, each of them small");
         for monitor in 0..monitors {
-            let made = hours(&tables, monitor, Time::FAR_FUTURE);
+            let made = hours(tables, monitor, Time::FAR_FUTURE);
             assert_eq!(made.len(), 2, "{monitor}");
-            assert_eq!(made, hours(&tables, monitor, DAY_START), "{monitor}");
+            assert_eq!(made, hours(tables, monitor, DAY_START), "{monitor}");
         }
         // It is done once.
-        begin(&tables).unwrap();
-        assert!(!step(&tables, now).unwrap());
+        begin(tables).unwrap();
+        assert!(!step(tables, now).unwrap());
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::bed::open_folder;
 use super::samples;
-use crate::store::sled_state::{SledState, create_in_large_parts};
+use crate::store::sled_state::{self, create_in_large_parts};
 use crate::store::{Change, HistoryRecord, Plain, State, StateStore};
 
 /// Nine neighbours of this size were put into a file of their own.
@@ -27,7 +27,7 @@ async fn folder_with_large_values() -> (tempfile::TempDir, State) {
     let state = stores.state.load().await.unwrap();
     stores.close().await.unwrap();
     let at = folder.path().join("state");
-    let store = SledState::open(&at, Arc::new(Plain)).unwrap();
+    let (store, _) = sled_state::open(&at, Arc::new(Plain)).unwrap();
     let records = store.records().await.unwrap();
     store.close().await.unwrap();
     fs::remove_dir_all(&at).unwrap();

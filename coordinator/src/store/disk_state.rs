@@ -1,0 +1,209 @@
+//! The state on a storage engine: one thread numbers commits and writes them in groups.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use async_trait::async_trait;
+use vigilmon_runtime::fault;
+
+use super::error::Cause;
+use super::owner::{Engine, Failure, Owner, Reply};
+use super::record::Seal;
+use super::record::state::{Write, Writes, is_pending, pending, read};
+use super::{Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError};
+
+/// One ordered tree of keys and values: all that the state asks of a storage engine. All calls block.
+pub(super) trait Tree: Send {
+    /// Writes a group of commits, all or nothing; durable when it returns.
+    fn commit(&mut self, writes: Vec<Write>, last: CommitNo) -> Result<(), Cause>;
+
+    /// Everything, in order.
+    fn entries(&self) -> Result<Vec<Entry>, Cause>;
+
+    /// The oldest records that wait for their move to the history.
+    fn pending(&self, limit: usize) -> Result<Vec<Entry>, Cause>;
+
+    /// Bytes on disk.
+    fn size(&self) -> Result<u64, Cause>;
+
+    /// Counts the syncs of files that this process makes.
+    fn syncs(&self) -> Arc<AtomicU64> {
+        Arc::default()
+    }
+
+    fn close(&mut self) -> Result<(), Cause> {
+        Ok(())
+    }
+}
+
+/// See the module.
+pub struct DiskState {
+    owner: Owner<Writer>,
+    seal: Arc<dyn Seal>,
+    syncs: Arc<AtomicU64>,
+    committed: Arc<AtomicU64>,
+}
+
+pub(super) enum Request {
+    Load(Reply<Vec<Entry>>),
+    /// The writes are taken when they are made.
+    Commit(Option<Writes>, Reply<CommitNo>),
+    Pending(usize, Reply<Vec<PendingRecord>>),
+    Size(Reply<u64>),
+}
+
+/// The tree in the hands of its owner thread.
+pub(super) struct Writer {
+    tree: Box<dyn Tree>,
+    pub(super) commit: CommitNo,
+    /// The newest commit, for other threads.
+    committed: Arc<AtomicU64>,
+}
+
+impl DiskState {
+    /// The state in a tree whose newest commit is `commit`.
+    pub(super) fn on(
+        tree: Box<dyn Tree>,
+        commit: CommitNo,
+        seal: Arc<dyn Seal>,
+        failure: Failure,
+    ) -> Result<Self, Cause> {
+        let writer = Writer::new(tree, commit);
+        Ok(Self {
+            seal,
+            syncs: writer.tree.syncs(),
+            committed: Arc::clone(&writer.committed),
+            owner: Owner::start("state-store", writer, failure)?,
+        })
+    }
+
+    /// All records, those on their way to the history included.
+    pub(super) async fn records(&self) -> Result<Vec<Entry>, StoreError> {
+        self.owner.ask(Request::Load).await
+    }
+
+    /// The newest acknowledged commit, as it grows.
+    pub(super) fn committed(&self) -> Arc<AtomicU64> {
+        Arc::clone(&self.committed)
+    }
+
+    /// How often the log file was synced.
+    #[must_use]
+    pub fn syncs(&self) -> u64 {
+        self.syncs.load(Ordering::Acquire)
+    }
+}
+
+#[async_trait]
+impl StateStore for DiskState {
+    async fn load(&self) -> Result<State, StoreError> {
+        let entries = self.owner.ask(Request::Load).await?;
+        let seal = Arc::clone(&self.seal);
+        let read = move || read(entries.into_iter(), &*seal);
+        let state = tokio::task::spawn_blocking(read).await;
+        let state = state.map_err(|e| self.owner.failure().note(e))??;
+        state.ok_or_else(|| self.owner.failure().note("it has lost its records"))
+    }
+
+    async fn export(&self) -> Result<Vec<Entry>, StoreError> {
+        let mut entries = self.owner.ask(Request::Load).await?;
+        entries.retain(|(key, _)| !is_pending(key));
+        Ok(entries)
+    }
+
+    async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError> {
+        let writes = Writes::of(changes, &*self.seal);
+        self.owner
+            .ask(|reply| Request::Commit(Some(writes), reply))
+            .await
+    }
+
+    async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError> {
+        self.owner.ask(|reply| Request::Pending(limit, reply)).await
+    }
+
+    async fn size(&self) -> Result<u64, StoreError> {
+        self.owner.ask(Request::Size).await
+    }
+
+    fn health(&self) -> &Health {
+        self.owner.failure().health()
+    }
+
+    async fn close(&self) -> Result<(), StoreError> {
+        self.owner.close().await
+    }
+}
+
+impl Engine for Writer {
+    type Request = Request;
+
+    fn serve(&mut self, group: &mut [Request]) -> Result<(), Cause> {
+        self.commit_all(group)?;
+        for request in group {
+            match request {
+                Request::Commit(..) => {}
+                Request::Load(reply) => reply.answer(Ok(self.tree.entries()?)),
+                Request::Pending(limit, reply) => {
+                    let entries = self.tree.pending(*limit)?;
+                    let record = |(key, value): &Entry| {
+                        pending(key, value).map(|(id, record)| PendingRecord { id, record })
+                    };
+                    reply.answer(entries.iter().map(record).collect());
+                }
+                Request::Size(reply) => reply.answer(Ok(self.tree.size()?)),
+            }
+        }
+        Ok(())
+    }
+
+    fn refuse(request: &mut Request, error: StoreError) {
+        match request {
+            Request::Load(reply) => reply.answer(Err(error)),
+            Request::Commit(_, reply) => reply.answer(Err(error)),
+            Request::Pending(_, reply) => reply.answer(Err(error)),
+            Request::Size(reply) => reply.answer(Err(error)),
+        }
+    }
+
+    fn close(&mut self) -> Result<(), Cause> {
+        self.tree.close()
+    }
+}
+
+impl Writer {
+    pub(super) fn new(tree: Box<dyn Tree>, commit: CommitNo) -> Self {
+        let committed = Arc::new(AtomicU64::new(commit.0));
+        Self {
+            tree,
+            commit,
+            committed,
+        }
+    }
+
+    /// Commits all that the group wants committed, at once, and answers those requests.
+    fn commit_all(&mut self, group: &mut [Request]) -> Result<(), Cause> {
+        let mut writes = Vec::new();
+        let mut last = self.commit;
+        for request in group.iter_mut() {
+            if let Request::Commit(own, _) = request {
+                last = CommitNo(last.0 + 1);
+                writes.extend(own.take().into_iter().flat_map(|own| own.numbered(last)));
+            }
+        }
+        if last == self.commit {
+            return Ok(());
+        }
+        fault::point("state-before-commit");
+        self.tree.commit(writes, last)?;
+        self.committed.store(last.0, Ordering::Release);
+        fault::point("state-after-commit");
+        for request in group {
+            if let Request::Commit(_, reply) = request {
+                self.commit = CommitNo(self.commit.0 + 1);
+                reply.answer(Ok(self.commit));
+            }
+        }
+        Ok(())
+    }
+}
