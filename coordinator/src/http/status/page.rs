@@ -201,6 +201,10 @@ pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
 
 /// The entries that the headline speaks of, where it does not speak of all.
 fn which(view: &View) -> String {
+    // An open notice sets the headline then, and it may be about anything.
+    if view.status != view.measured {
+        return String::new();
+    }
     let stands = |one: &Entry| one.standing.status;
     let worst = view.entries.iter().map(stands).max();
     let worst = worst.filter(|worst| *worst != PublicStatus::Up);

@@ -244,3 +244,29 @@ async fn an_open_page_is_told_of_a_post_and_of_nothing_that_it_does_not_show() {
     drop(stream);
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_headline_of_a_notice_names_no_entry() {
+    let scene = Scene::start().await;
+    let pinged = scene.heartbeat("import").await;
+    scene.heartbeat("backup").await;
+    page(&scene, &["import".to_owned(), "backup".to_owned()], "Acme").await;
+    let ping = format!("/ping/{}", pinged.token);
+    assert_eq!(scene.get("x", &ping).await.status, 200);
+    let named = r#"<p class="which" dir="auto">backup</p>"#;
+    let is_named = async {
+        while !scene.get("x", "/status/acme").await.body.contains(named) {
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, is_named).await.unwrap();
+
+    let (by, text) = (Actor::coordinator(), "Mail is slow".to_owned());
+    let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
+    posted.await.unwrap();
+
+    let body = scene.get("x", "/status/acme").await.body;
+    assert!(body.contains("We are fixing a problem"), "{body}");
+    assert!(!body.contains(named), "{body}");
+    scene.stop().await;
+}
