@@ -101,7 +101,10 @@ impl Bars {
         };
         Self::drawn(
             results.iter().map(bar),
-            format!("The last {all} results, {failed} of them down"),
+            match all {
+                1 => format!("One result, {failed} down"),
+                _ => format!("The last {all} results, {failed} of them down"),
+            },
         )
     }
 
