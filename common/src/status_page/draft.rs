@@ -206,10 +206,13 @@ fn entry(text: &str, known: &Known<'_>, problems: &mut Problems) -> Option<PageE
         parts.public.map(|public| label(text, public, problems)),
     );
     let Some((watched, name)) = (known.watched)(parts.name) else {
-        let remedy = match parts.name.contains(',') {
-            // A file takes no commas between entries, as a flag does.
-            true => "write a list, with each entry by itself",
-            false => "add it first; an entry is [GROUP/]NAME[=PUBLIC NAME]",
+        let remedy = if parts.name.contains(',') {
+            // Only a flag takes commas between entries; files and the form do not.
+            "write a list with one entry per line, without commas".to_owned()
+        } else if let Some((_, meant)) = (known.watched)(&parts.name.to_lowercase()) {
+            format!("did you mean `{meant}`?")
+        } else {
+            "check the spelling, or add it first; an entry is [GROUP/]NAME[=PUBLIC NAME]".to_owned()
         };
         let message = format!("there is no monitor or heartbeat `{}`", cut(parts.name));
         problems.add_dangling("monitors", message, remedy);

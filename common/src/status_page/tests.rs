@@ -52,7 +52,9 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
     );
     for (wrong, said) in [
         (&["db"][..], "no monitor or heartbeat `db`"),
-        (&["api, shop"], "write a list"),
+        (&["api, shop"], "one entry per line"),
+        (&["Core/Shop"], "did you mean `shop`?"),
+        (&["shpo"], "check the spelling"),
         (&[], "would show nothing"),
         (&["api=", "shop"], "`api=` is no entry"),
         (&["/api"], "`/api` is no entry"),
