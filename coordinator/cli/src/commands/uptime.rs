@@ -148,7 +148,12 @@ fn row(uptime: &v1::Uptime) -> [String; 6] {
         },
         uptime.outages.to_string(),
         percent(uptime.coverage_percent),
-        format::minute_text(uptime.since.as_ref()),
+        // The span is empty where it ends before the monitor was added.
+        if uptime.since == uptime.until {
+            "-".to_owned()
+        } else {
+            format::minute_text(uptime.since.as_ref())
+        },
     ]
 }
 
@@ -209,6 +214,20 @@ mod tests {
         }
         let refused = moment("2026-11-31").unwrap_err();
         assert!(refused.starts_with("there is no such day"), "{refused}");
+    }
+
+    #[test]
+    fn a_span_before_the_monitor_was_added_has_no_begin() {
+        let since = |length: Duration| {
+            let [.., since] = row(&v1::Uptime {
+                since: Some(timestamp(Time::EPOCH + Duration::from_hours(1))),
+                until: Some(timestamp(Time::EPOCH + Duration::from_hours(1) + length)),
+                ..v1::Uptime::default()
+            });
+            since
+        };
+        assert_eq!(since(Duration::ZERO), "-");
+        assert_eq!(since(Duration::from_secs(1)), "1970-01-01 01:00");
     }
 
     #[test]
