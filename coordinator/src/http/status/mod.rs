@@ -218,7 +218,10 @@ impl PublicPages {
             _ => {
                 let badge = path.strip_prefix("badge/");
                 let badge = badge.and_then(|name| name.strip_suffix(".svg"));
-                badge.and_then(|name| open_to_all(now().badge(name, request.uri()).as_ref()))
+                badge.and_then(|name| match badge_days(request.uri()) {
+                    Ok(days) => open_to_all(now().badge(name, days).as_ref()),
+                    Err(reason) => Some((StatusCode::BAD_REQUEST, reason).into_response()),
+                })
             }
         };
         found.unwrap_or_else(|| {
@@ -252,22 +255,26 @@ impl Rendered {
         self.feed.get_or_init(render).as_ref()
     }
 
-    /// The badge of an entry, by its name in a URL.
-    fn badge(&self, name: &str, uri: &Uri) -> Option<Document> {
+    /// The badge of an entry, by its name in a URL: its state, or its uptime of so many days.
+    fn badge(&self, name: &str, days: Option<usize>) -> Option<Document> {
         let name = percent_decode_str(name).decode_utf8().ok()?;
         let name = composed(name.trim());
         let entry = self.view.entries.iter().find(|entry| entry.name == name)?;
-        let uptime = match parameter(uri, "uptime") {
-            None => None,
-            Some(span) => {
-                let span = duration::parse(&span).ok();
-                let span = span.filter(|span| (DAY..=DAY * DAYS).contains(span))?;
-                let days = span.as_secs().div_ceil(DAY.as_secs());
-                Some(entry.daily.uptime(usize::try_from(days).ok()?))
-            }
-        };
+        let uptime = days.map(|days| entry.daily.uptime(days));
         badge::badge(entry, Texts::of(self.one.page.language), uptime)
     }
+}
+
+/// The days that `?uptime=` asks for, if it is given; or why it is refused.
+fn badge_days(uri: &Uri) -> Result<Option<usize>, String> {
+    let Some(span) = parameter(uri, "uptime") else {
+        return Ok(None);
+    };
+    let span = duration::parse(&span).ok();
+    let span = span.filter(|span| (DAY..=DAY * DAYS).contains(span));
+    let days = span.and_then(|span| usize::try_from(span.as_secs().div_ceil(DAY.as_secs())).ok());
+    let reason = || format!("uptime: write 1d to {DAYS}d with the unit, such as ?uptime=30d\n");
+    days.map(Some).ok_or_else(reason)
 }
 
 /// A parameter of the query of a URL.

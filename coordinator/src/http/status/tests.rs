@@ -270,3 +270,17 @@ async fn the_headline_of_a_notice_names_no_entry() {
     assert!(!body.contains(named), "{body}");
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_badge_says_why_its_span_is_refused() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    for (span, status) in [("1d", 200), ("90d", 200), ("30", 400), ("100d", 400)] {
+        let path = format!("/status/acme/badge/import.svg?uptime={span}");
+        let answer = scene.get("x", &path).await;
+        assert_eq!(answer.status, status, "{span}");
+        assert_eq!(answer.body.contains("1d to 90d"), status == 400, "{span}");
+    }
+    scene.stop().await;
+}
