@@ -324,7 +324,8 @@ impl Drawing {
         let moment = |n: u32| self.span.from + whole * n / 4;
         let text = |at: Time| match self.span.step < HOUR {
             true => When::clock(at).to_string(),
-            false => date(at),
+            // The last step may end at the coming midnight.
+            false => date(at.min(self.span.to)),
         };
         (0..=4).map(moment).map(text).collect()
     }

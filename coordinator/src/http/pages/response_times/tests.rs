@@ -89,6 +89,16 @@ fn a_monitor_that_is_checked_rarely_has_a_line_too() {
 }
 
 #[test]
+fn an_axis_of_days_ends_with_today() {
+    let late = Time::parse_rfc3339("2026-03-08T23:50:00Z").unwrap();
+    for (word, length) in LATELY.into_iter().skip(1) {
+        let span = SteppedSpan::last(length, late);
+        let part = Part::new(word, span, HOUR, &[], &Points::new(), &[]);
+        assert_eq!(part.axis[4], "8 Mar", "{word}");
+    }
+}
+
+#[test]
 fn the_scale_is_of_round_numbers_with_units() {
     let heights = |millis: u64| {
         let (step, count) = scale(Duration::from_millis(millis));
