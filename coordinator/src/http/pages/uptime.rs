@@ -1,5 +1,5 @@
-//! Uptime as pages show it: on the page of a monitor or heartbeat for each span, in lists the last 30
-//! days, with the others in a tooltip.
+//! Uptime as pages show it: each span where there is room, else the last 30 days with the others in a
+//! tooltip.
 
 use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
@@ -7,7 +7,7 @@ use crate::engine::UptimeLately;
 
 /// The spans of [`LATELY`] for people.
 pub(super) const SPANS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
-/// The place of the one that lists show: a bad night is still seen in it, and a bad minute is not all.
+/// The place of the one that narrow lists show: a bad night is still seen in it, and a bad minute is not all.
 const LISTED: usize = 2;
 /// Where nothing was observed.
 const NONE: &str = "–";
@@ -21,6 +21,11 @@ pub(super) struct Figure {
 }
 
 impl Figure {
+    /// Whether a list with room for one span shows this one.
+    pub(super) fn is_listed(&self) -> bool {
+        self.span == SPANS[LISTED]
+    }
+
     fn of((span, uptime): (&'static str, &Uptime)) -> Self {
         Self {
             span,
@@ -39,19 +44,22 @@ pub(super) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
 /// The uptime in a row of a list.
 pub(super) struct Listed {
     pub(super) uptime: String,
+    pub(super) figures: Vec<Figure>,
     /// What all spans say.
     pub(super) title: String,
 }
 
 impl Listed {
     pub(super) fn of(uptimes: Option<&UptimeLately>) -> Self {
-        let all = figures(uptimes).into_iter().map(|one| match one.observed {
+        let figures = figures(uptimes);
+        let all = figures.iter().map(|one| match one.observed {
             Some(share) => format!("{}: {} ({share} observed)", one.span, one.uptime),
             None => format!("{}: {}", one.span, one.uptime),
         });
         Self {
             uptime: uptimes.map_or_else(|| NONE.to_owned(), |all| shown(&all[LISTED])),
             title: format!("Up in the last {}", all.collect::<Vec<_>>().join(", ")),
+            figures,
         }
     }
 }
@@ -83,6 +91,8 @@ mod tests {
         });
         let listed = Listed::of(Some(&uptimes));
         assert_eq!(listed.uptime, "99.86 %");
+        let narrow: Vec<bool> = listed.figures.iter().map(Figure::is_listed).collect();
+        assert_eq!(narrow, [false, false, true, false]);
         assert_eq!(
             listed.title,
             "Up in the last 24 hours: 95.83 %, 7 days: 99.40 %, 30 days: 99.86 %, \
