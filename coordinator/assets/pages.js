@@ -1,6 +1,7 @@
 // An open page of the dashboard: hears that something changed, asks for its main part anew, and
 // changes what differs.
 
+import "./charts.js";
 import "./forms.js";
 import { morphChildren } from "./morph.js";
 import { localize, nameZone } from "./times.js";

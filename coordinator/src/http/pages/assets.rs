@@ -23,6 +23,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
     let all = [
         ("pages.css", CSS, include_str!("../../../assets/pages.css")),
         ("pages.js", JS, include_str!("../../../assets/pages.js")),
+        ("charts.js", JS, include_str!("../../../assets/charts.js")),
         ("forms.js", JS, include_str!("../../../assets/forms.js")),
         ("morph.js", JS, include_str!("../../../assets/morph.js")),
         ("times.js", JS, include_str!("../../../assets/times.js")),

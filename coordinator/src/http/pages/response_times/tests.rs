@@ -99,6 +99,16 @@ fn an_axis_of_days_ends_with_today() {
 }
 
 #[test]
+fn a_chart_with_values_takes_the_focus_and_says_the_newest() {
+    let (quarter, regions) = (LATELY[3], regions(2));
+    let point = |at: Time| ((regions[0].0.clone(), at), summary(&[84], 0));
+    let points: Points = span(quarter).points().map(point).collect();
+    let html = render(quarter, &regions, &points, &[]);
+    assert_eq!(html.matches(r#"tabindex="0" role="img""#).count(), 1);
+    assert!(html.contains(">8 Mar: 84 ms, p95 84 ms</output>"), "{html}");
+}
+
+#[test]
 fn the_scale_is_of_round_numbers_with_units() {
     let heights = |millis: u64| {
         let (step, count) = scale(Duration::from_millis(millis));
