@@ -1,10 +1,16 @@
 //! Pages as anybody gets them, over a real connection.
 
+use std::sync::Arc;
+
+use axum::http::{StatusCode, Uri};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+use tokio_util::sync::CancellationToken;
 use vigilmon_common::status_page::{PostStatus, StatusPage, StatusPageDraft};
 
+use super::{PublicPages, live};
 use crate::engine::Actor;
+use crate::http::Hosts;
 use crate::http::testkit::{PATIENCE, PLACES, Scene};
 
 const HOST: &str = "status.example.com";
@@ -282,5 +288,29 @@ async fn a_badge_says_why_its_span_is_refused() {
         assert_eq!(answer.status, status, "{span}");
         assert_eq!(answer.body.contains("1d to 90d"), status == 400, "{span}");
     }
+    scene.stop().await;
+}
+
+/// Without connections: the server of the scene has fewer places than there are streams.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_stream_beyond_256_is_refused_until_one_ends() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    let url = "http://127.0.0.1:8440";
+    let hosts = Arc::new(Hosts::new(&url.parse().unwrap(), None));
+    let pages = PublicPages::new(scene.engine.clone(), url, hosts, CancellationToken::new());
+    let one = scene.engine.status_page("acme").unwrap();
+    let open = || live::stream(&pages, &one, &Uri::from_static("/status/acme/live"));
+
+    let mut streams: Vec<_> = (0..256).map(|_| open()).collect();
+    assert!(streams.iter().all(|one| one.status() == StatusCode::OK));
+    let refused = open();
+    assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(refused.headers()["retry-after"], "30");
+
+    drop(streams.pop());
+    assert_eq!(open().status(), StatusCode::OK);
+    drop((streams, pages));
     scene.stop().await;
 }
