@@ -217,12 +217,13 @@ drafts!(
 /// The `address` of a draft. With a backend named, nobody connects to the host itself.
 fn address_of(
     given: Option<&str>,
+    over_tls: bool,
     options: &OptionsDraft,
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<HostPort> {
     let policy = policy.filter(|_| !options.names_backend());
-    HostPort::check(given, policy, problems)
+    HostPort::check(given, over_tls, policy, problems)
 }
 
 #[cfg(test)]

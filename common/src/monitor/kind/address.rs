@@ -51,6 +51,14 @@ const PORTS: [(&str, u16); 19] = [
     ("ssh", 22),
 ];
 
+/// Schemes whose connections begin with a TLS handshake.
+const TLS_SCHEMES: [&str; 14] = [
+    "tls", "ssl", "https", "wss", "grpcs", "rediss", "valkeys", "amqps", "mqtts", "ldaps", "smtps",
+    "imaps", "pop3s", "ftps",
+];
+/// Schemes that run over UDP.
+const UDP_SCHEMES: [&str; 5] = ["udp", "udp4", "udp6", "dtls", "quic"];
+
 /// A host: `db.internal`, `192.0.2.1`, `2001:db8::1`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct HostName {
@@ -172,11 +180,12 @@ impl HostPort {
     /// Takes the `address` of a draft. `policy` is `None` where nobody connects to the host itself.
     pub(super) fn check(
         given: Option<&str>,
+        over_tls: bool,
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) -> Option<Self> {
         const FIELD: &str = "address";
-        match Self::parse(given.unwrap_or_default()) {
+        match Self::parse(given.unwrap_or_default(), over_tls) {
             Ok(address) => {
                 if let Some(policy) = policy {
                     check_host(FIELD, &address.host(), policy, problems);
@@ -190,7 +199,7 @@ impl HostPort {
         }
     }
 
-    fn parse(given: &str) -> Result<Self, Refused> {
+    fn parse(given: &str, over_tls: bool) -> Result<Self, Refused> {
         let remedy = "write a host and its port, such as db.internal:5432";
         let Pasted {
             text,
@@ -219,6 +228,19 @@ impl HostPort {
             let remedy = format!(
                 "write {address}; --http watches what is behind a path, --service names a gRPC service"
             );
+            return Err(Refused::new(message, remedy));
+        }
+        // The scheme is not kept, so it must not promise another check than the one that is made.
+        if UDP_SCHEMES.contains(&scheme.as_str()) {
+            let message = format!("`{scheme}://` means UDP, but this check connects over TCP");
+            let remedy = format!(
+                "write {address} for the TCP port; --dns asks a name server, --ping a host"
+            );
+            return Err(Refused::new(message, remedy));
+        }
+        if !over_tls && TLS_SCHEMES.contains(&scheme.as_str()) {
+            let message = format!("`{scheme}://` means TLS, but this check does not speak it");
+            let remedy = format!("add --over-tls, or write {address} to check without TLS");
             return Err(Refused::new(message, remedy));
         }
         Ok(address)
@@ -346,7 +368,7 @@ mod tests {
 
     #[track_caller]
     fn refused(text: &str) -> String {
-        let Refused { message, remedy } = HostPort::parse(text).unwrap_err();
+        let Refused { message, remedy } = HostPort::parse(text, true).unwrap_err();
         format!("{message}; {remedy}")
     }
 
@@ -369,9 +391,9 @@ mod tests {
             ("bücher.example:443", "xn--bcher-kva.example:443"),
             ("_sip._tcp.example.com.:5060", "_sip._tcp.example.com.:5060"),
         ] {
-            let address = HostPort::parse(given).unwrap_or_else(|e| panic!("{given}: {e:?}"));
+            let address = HostPort::parse(given, true).unwrap_or_else(|e| panic!("{given}: {e:?}"));
             assert_eq!(address.to_string(), understood);
-            assert_eq!(HostPort::parse(understood).unwrap(), address);
+            assert_eq!(HostPort::parse(understood, true).unwrap(), address);
         }
     }
 
@@ -385,6 +407,7 @@ mod tests {
             ("[2001:db8::1]", "names no port; write [2001:db8::1]:PORT"),
             (":5432", "`:5432` names no host: nothing stands before"),
             ("db:", "no port follows the `:`; use a number"),
+            ("udp://db:53", "connects over TCP; write db:53 for"),
             ("db:0", "`0` is no port"),
             ("db:65536", "`65536` is no port"),
             ("db:postgres", "`postgres` is no port"),

@@ -61,6 +61,7 @@ impl GrpcDraft {
         let over_tls = self.over_tls.unwrap_or_default();
         let address = address_of(
             self.address.as_deref(),
+            over_tls,
             &self.options,
             policy,
             &mut problems,
@@ -165,5 +166,17 @@ mod tests {
             let said = draft(odd).check(None).unwrap_err().to_string();
             assert!(said.starts_with("service: "), "{said}");
         }
+    }
+
+    #[test]
+    fn an_https_address_needs_tls() {
+        let mut draft = GrpcDraft {
+            address: Some("https://shop.example".to_owned()),
+            ..GrpcDraft::default()
+        };
+        let said = draft.check(None).unwrap_err().to_string();
+        assert!(said.starts_with("address: `https://` means TLS"), "{said}");
+        draft.over_tls = Some(true);
+        assert_eq!(draft.check(None).unwrap().target(), "shop.example:443");
     }
 }

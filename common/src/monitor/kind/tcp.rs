@@ -64,6 +64,7 @@ impl TcpDraft {
         let over_tls = self.over_tls.unwrap_or_default();
         let address = address_of(
             self.address.as_deref(),
+            over_tls,
             &self.options,
             policy,
             &mut problems,
@@ -256,5 +257,23 @@ mod tests {
         };
         let spec = elsewhere.check(Some(&policy)).unwrap();
         assert_eq!(Check::address(&spec), Some("1.1.1.1".parse().unwrap()));
+    }
+
+    #[test]
+    fn a_scheme_of_tls_needs_tls() {
+        for given in ["tls://cache:6379", "REDISS://:hunter2@cache/0"] {
+            let said = draft(given).check(None).unwrap_err().to_string();
+            let remedy = "add --over-tls, or write cache:6379 to check without TLS";
+            assert!(
+                said.ends_with(remedy) && !said.contains("hunter2"),
+                "{said}"
+            );
+            let over_tls = TcpDraft {
+                over_tls: Some(true),
+                ..draft(given)
+            };
+            assert_eq!(over_tls.check(None).unwrap().target(), "cache:6379");
+        }
+        assert!(!draft("redis://cache").check(None).unwrap().over_tls);
     }
 }

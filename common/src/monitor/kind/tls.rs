@@ -47,6 +47,7 @@ impl TlsDraft {
         let mut problems = Problems::none();
         let address = address_of(
             self.address.as_deref(),
+            true,
             &self.options,
             policy,
             &mut problems,
