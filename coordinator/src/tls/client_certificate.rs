@@ -3,6 +3,7 @@
 
 use rustls::crypto::aws_lc_rs;
 use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, InconsistentKeys};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use vigilmon_common::monitor::ClientCertificate;
@@ -17,14 +18,33 @@ pub(crate) fn check(client: &ClientCertificate) -> Result<(), String> {
     let certificates = certificates.map_err(|_| "the certificate cannot be read".to_owned())?;
     let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes());
     let key = key.map_err(|_| "the key cannot be read".to_owned())?;
-    let pair = CertifiedKey::from_der(certificates, key, &aws_lc_rs::default_provider());
-    match pair {
-        Ok(_) => Ok(()),
-        Err(rustls::Error::InconsistentKeys(_)) => {
-            Err("the key does not belong to the certificate".to_owned())
+    let unusable = || "it is not a certificate and a key that TLS can use".to_owned();
+    let key = aws_lc_rs::default_provider()
+        .key_provider
+        .load_private_key(key);
+    let pair = CertifiedKey::new(certificates, key.map_err(|_| unusable())?);
+    let belongs = match pair.keys_match() {
+        Ok(()) => true,
+        Err(rustls::Error::InconsistentKeys(why)) => why == InconsistentKeys::Unknown,
+        // `webpki` reads only X.509 version 3. `openssl x509 -req` before 3.2 makes version 1, which servers accept.
+        Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
+            contains_public_key(&pair)
         }
-        Err(_) => Err("it is not a certificate and a key that TLS can use".to_owned()),
+        Err(_) => return Err(unusable()),
+    };
+    match belongs {
+        true => Ok(()),
+        false => Err("the key does not belong to the certificate".to_owned()),
     }
+}
+
+/// Certificates of every version contain the DER of their `SubjectPublicKeyInfo` unchanged.
+fn contains_public_key(pair: &CertifiedKey) -> bool {
+    let (Some(certificate), Some(key)) = (pair.cert.first(), pair.key.public_key()) else {
+        return false;
+    };
+    let key: &[u8] = key.as_ref();
+    certificate.windows(key.len()).any(|part| part == key)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Servers with an authority of their own, which want to know their clients.
 
 use std::fs;
+use std::process::Command;
 
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::nginx::Nginx;
@@ -97,4 +98,44 @@ fn a_server_that_knows_its_clients_is_watched_from_flags_and_from_files() {
         "nginx asks for a certificate: {}",
         check.out
     );
+}
+
+/// Before OpenSSL 3.2 these commands make a certificate of X.509 version 1.
+#[test]
+fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
+    let folder = tempfile::tempdir().unwrap();
+    for line in [
+        "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem",
+        "req -newkey rsa:2048 -nodes -subj /CN=check -keyout check.key -out check.csr",
+        "x509 -req -in check.csr -CA ca.pem -CAkey ca.key -set_serial 1 -out check.pem",
+    ] {
+        let made = Command::new("openssl")
+            .args(line.split(' '))
+            .current_dir(folder.path())
+            .output()
+            .unwrap();
+        assert!(made.status.success(), "{made:?}");
+    }
+    Authority::new().issue(folder.path(), |_| {});
+    let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    let port = ports::free();
+    let tls = format!(
+        "listen 127.0.0.1:{port} ssl; ssl_certificate {}; ssl_certificate_key {}; \
+         ssl_client_certificate {}; ssl_verify_client on; location / {{ return 200; }}",
+        file("cert.pem"),
+        file("key.pem"),
+        file("ca.pem")
+    );
+    let _nginx = Nginx::start(ports::free(), &tls);
+    let scene = Scene::start();
+    let url = format!("https://127.0.0.1:{port}/");
+    let [certificate, key, other] = ["check.pem", "check.key", "ca.key"].map(file);
+    let own = ["--insecure", "--client-cert", &certificate, "--client-key"];
+
+    let add = ["monitor", "add", "ledger", "--http", &url];
+    let refused = scene
+        .cli
+        .run(&[&add[..], &own[..], &[other.as_str()]].concat());
+    assert!(refused.err.contains("does not belong"), "{refused:#?}");
+    scene.watch("ledger", &url, &[&own[..], &[key.as_str()]].concat());
 }

@@ -94,7 +94,9 @@ fn client_identity(
     provider: &CryptoProvider,
 ) -> Result<Arc<dyn ResolvesClientCert>, rustls::Error> {
     let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes()).map_err(unreadable)?;
-    let pair = CertifiedKey::from_der(certificates(&client.certificate)?, key, provider)?;
+    let key = provider.key_provider.load_private_key(key)?;
+    // The coordinator has matched key and certificate. `CertifiedKey::from_der` would refuse X.509 version 1.
+    let pair = CertifiedKey::new(certificates(&client.certificate)?, key);
     Ok(Arc::new(SingleCertAndKey::from(pair)))
 }
 
