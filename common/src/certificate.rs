@@ -42,6 +42,7 @@ pub fn days_left(not_after: Time, now: Time) -> u64 {
 #[must_use]
 pub fn expires_in(not_after: Time, now: Time) -> String {
     match days_left(not_after, now) {
+        0 if not_after <= now => "has expired".to_owned(),
         0 => "expires within a day".to_owned(),
         1 => "expires in 1 day".to_owned(),
         days => format!("expires in {days} days"),
@@ -100,13 +101,13 @@ impl ExpiryWarnings {
         }
     }
 
-    /// The shortest threshold that is reached; `None` while the end is further away than any, and once
-    /// it has come: then the checks fail.
+    /// The shortest threshold that is reached; `None` while the end is further away than any. Once it has
+    /// come: zero where the user set thresholds, else `None`, since the checks fail then.
     #[must_use]
     pub fn reached(&self, certificate: Validity, now: Time) -> Option<Duration> {
         let left = certificate.not_after.since(now);
         let reached = self.thresholds(certificate).filter(|at| left <= *at);
-        reached.min().filter(|_| !left.is_zero())
+        reached.min().filter(|at| at.is_zero() || !left.is_zero())
     }
 
     /// When the next threshold is reached.
@@ -123,7 +124,12 @@ impl ExpiryWarnings {
             Some(given) => (given.as_slice(), Duration::MAX),
             None => (&WARN_DEFAULT[..], quarter),
         };
-        given.iter().map(move |threshold| (*threshold).min(most))
+        // An insecure check stays up past the end, and has warnings only where the user set them.
+        let end = (self.0.is_some() && !given.is_empty()).then_some(Duration::ZERO);
+        given
+            .iter()
+            .map(move |threshold| (*threshold).min(most))
+            .chain(end)
     }
 }
 
@@ -189,7 +195,10 @@ mod tests {
 
     #[test]
     fn what_a_user_says_holds_as_it_is() {
-        assert_eq!(warned(&given(&[3, 60]), 90), [(60, 60.0), (3, 3.0)]);
+        assert_eq!(
+            warned(&given(&[3, 60]), 90),
+            [(60, 60.0), (3, 3.0), (0, 0.0)]
+        );
         assert_eq!(given(&[3, 60, 3]).given(), [DAY * 60, DAY * 3]);
         assert!(warned(&given(&[0]), 90).is_empty());
         assert_eq!(given(&[0]).given(), [Duration::ZERO]);

@@ -281,3 +281,23 @@ fn who_takes_every_certificate_is_warned_of_none_unless_that_is_asked_for() {
     world.certificate = Some(certificate(3));
     assert_eq!(world.seeing(60, &Outcome::Up), []);
 }
+
+#[test]
+fn an_insecure_monitor_with_thresholds_warns_once_of_an_expired_certificate() {
+    let mut insecure = monitor(3);
+    let mut http = insecure.spec.kind.http().unwrap().clone();
+    let mut problems = crate::problem::Problems::none();
+    let given = [DAY * 7];
+    http.insecure = true;
+    http.cert_warn =
+        crate::certificate::ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+    insecure.spec.kind = Kind::Http(Box::new(http));
+    let mut world = World::up(insecure);
+    world.certificate = Some(Validity {
+        not_after: world.now - DAY,
+        not_before: world.now - DAY * 90,
+    });
+    let told = world.seeing(300, &Outcome::Up);
+    assert_eq!(told.len(), 1, "{told:?}");
+    assert_eq!(told[0].reason.text, "the certificate has expired");
+}

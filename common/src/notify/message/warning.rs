@@ -12,7 +12,8 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time) -> Messag
         let expires = certificate::expires_in(end, at).to_uppercase();
         let title = format!("CERTIFICATE {expires}: {target}");
         let mut message = Message::new(Marker::Yellow, title);
-        message.say("Expires", moment(end));
+        let label = if end <= at { "Expired" } else { "Expires" };
+        message.say(label, moment(end));
         return message;
     }
     let Some(lasted) = warning.duration_seconds else {
@@ -121,5 +122,6 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
         );
         assert!(said(30).starts_with("CERTIFICATE EXPIRES IN 1 DAY: "));
         assert!(said(5).starts_with("CERTIFICATE EXPIRES WITHIN A DAY: "));
+        assert!(said(0).starts_with("CERTIFICATE HAS EXPIRED: "));
     }
 }
