@@ -23,7 +23,7 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 
 use super::exchange::{self, Tasks};
 use super::failure::Failure;
-use super::tls::Peer;
+use super::tls::{PLAIN_FIRST, Peer};
 use super::trace::{Phase, Trace};
 use super::{Checker, connect, pause};
 use crate::probe::Checked;
@@ -70,7 +70,13 @@ async fn connect(
     let peer = Peer::of(&spec.address, &spec.options);
     let protocols = vec![b"h2".to_vec()];
     let stream = checker.tls.handshake_for(protocols, stream, peer, trace);
-    let stream = stream.await?;
+    let stream = stream.await.map_err(|failure| {
+        // gRPC has no STARTTLS.
+        match failure.hint == PLAIN_FIRST {
+            true => failure.with_hint("if the server speaks no TLS, use --over-tls=false"),
+            false => failure,
+        }
+    })?;
     call(stream, checker, spec, &watch, deadline, trace).await
 }
 

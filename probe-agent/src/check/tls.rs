@@ -33,7 +33,7 @@ use vigilmon_common::outcome::ReasonCode;
 
 pub(super) use self::certificate::not_after;
 use self::own::Cache;
-pub(super) use self::refused::wants_certificate;
+pub(super) use self::refused::{PLAIN_FIRST, wants_certificate};
 use super::failure::Failure;
 use super::trace::{Phase, Trace};
 

@@ -198,3 +198,20 @@ async fn other_servers_on_the_port_are_told_from_grpc() {
     let checked = ask(silent, "", Duration::from_millis(500)).await;
     assert_eq!(down(&checked).0, ReasonCode::Timeout);
 }
+
+#[tokio::test]
+async fn tls_to_a_plain_server_hints_at_the_flag() {
+    let plain = serve(|mut stream| {
+        let _ = stream.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0]);
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    let draft = GrpcDraft {
+        address: Some(plain.to_string()),
+        over_tls: Some(true),
+        ..GrpcDraft::default()
+    };
+    let checked = checker().check(&spec_of(draft), AMPLE).await;
+    assert_eq!(down(&checked).0, ReasonCode::TlsHandshake);
+    let hint = checked.observation.unwrap().hint;
+    assert_eq!(hint, "if the server speaks no TLS, use --over-tls=false");
+}

@@ -22,7 +22,7 @@ const TAKE_ANY: &str = "--insecure takes the certificate as it is";
 const MODERN: &str = "let the server speak TLS 1.2 or 1.3, with ECDHE and AES-GCM or ChaCha20";
 
 /// What to do about a server that may speak TLS only after a word without it.
-const PLAIN_FIRST: &str = "if this port begins without TLS (STARTTLS), watch the server's port for TLS, such as 465 or \
+pub(in crate::check) const PLAIN_FIRST: &str = "if this port begins without TLS (STARTTLS), watch the server's port for TLS, such as 465 or \
                            993";
 
 /// The outcome of a handshake that failed. `sent` are the certificates of the server.
