@@ -172,6 +172,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
     let arg = Arg::new(flag.id())
         .long(flag.id())
         .value_name(flag.value_name())
+        .allow_hyphen_values(flag.allows_hyphen)
         .help(flag.help);
     match &key.value {
         // PEM may be pasted: it begins with `-`, and what clap takes for a wrong flag it prints.

@@ -92,6 +92,8 @@ pub struct Flag {
     usage: &'static str,
     /// What it says, for the command line.
     pub help: &'static str,
+    /// Whether its value may begin with `-`.
+    pub allows_hyphen: bool,
 }
 
 /// What may stand at a key, and the field that it sets.
@@ -297,7 +299,19 @@ impl<M: 'static> Key<M> {
     }
 
     const fn flag(mut self, usage: &'static str, help: &'static str) -> Self {
-        self.flag = Some(Flag { usage, help });
+        self.flag = Some(Flag {
+            usage,
+            help,
+            allows_hyphen: false,
+        });
+        self
+    }
+
+    /// Lets the value of its flag begin with `-`.
+    const fn allow_hyphen(mut self) -> Self {
+        if let Some(flag) = &mut self.flag {
+            flag.allows_hyphen = true;
+        }
         self
     }
 }

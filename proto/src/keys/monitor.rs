@@ -136,9 +136,9 @@ pub static TCP: Table<v1::MonitorSpec> = Table {
         address(check!(Tcp, "tcp", address))
             .flag("--tcp <HOST:PORT>", "Watch this port"),
         key("send", Text(check!(Tcp, "tcp", send)), "What is sent first; \\r \\n \\t \\x1f \\\\ as in C")
-            .flag("--send <TEXT>", "What is sent first; \\r \\n \\t \\x1f \\\\ as in C"),
+            .flag("--send <TEXT>", "What is sent first; \\r \\n \\t \\x1f \\\\ as in C").allow_hyphen(),
         key("expect", Text(check!(Tcp, "tcp", expect)), "What the answer must contain, written alike")
-            .flag("--expect <TEXT>", "What the answer must contain, written alike"),
+            .flag("--expect <TEXT>", "What the answer must contain, written alike").allow_hyphen(),
         over_tls(check!(Tcp, "tcp", over_tls)),
         max_latency(check!(max_latency)),
         degraded_latency(check!(degraded_latency)),

@@ -239,3 +239,12 @@ fn another_expression_leaves_the_time_zone_and_another_zone_the_expression() {
         ("0 2 * * *", "Europe/Berlin")
     );
 }
+
+#[test]
+fn texts_of_a_tcp_check_may_begin_with_a_hyphen() {
+    let words = ["--send", "-x", "--expect", "-ERR", "--tcp", "cache:6379"];
+    let flags = try_flags::<v1::MonitorSpec>(&words).unwrap();
+    assert_eq!(flags.text("send"), Some("-x"));
+    assert_eq!(flags.text("expect"), Some("-ERR"));
+    assert_eq!(flags.text("tcp"), Some("cache:6379"));
+}
