@@ -66,11 +66,14 @@ impl OwnCertificatesDraft {
         match (has_certificate, has_key) {
             (true, false) => {
                 let message = "a certificate needs its private key";
-                problems.add("client_key", message, "add --client-key FILE");
+                let remedy =
+                    "add --client-key FILE; --client-cert '' takes a stored certificate away";
+                problems.add("client_key", message, remedy);
             }
             (false, true) => {
                 let message = "a private key needs its certificate";
-                problems.add("client_cert", message, "add --client-cert FILE");
+                let remedy = "add --client-cert FILE; --client-key '' takes a stored key away";
+                problems.add("client_cert", message, remedy);
             }
             (true, true) | (false, false) => {}
         }
@@ -325,5 +328,17 @@ mod tests {
             ..Default::default()
         };
         assert!(checked(&empty).unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_key_that_is_left_alone_names_the_flag_that_removes_it() {
+        let draft = OwnCertificatesDraft {
+            key: Some(pem(SectionKind::PrivateKey, b"one").into()),
+            ..Default::default()
+        };
+        let mut problems = Problems::none();
+        draft.check(&mut problems);
+        let said = problems.to_string();
+        assert!(said.contains("--client-key '' takes"), "{said}");
     }
 }

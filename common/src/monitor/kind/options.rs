@@ -100,7 +100,7 @@ impl OptionsDraft {
             degraded_latency,
             ..Options::default()
         };
-        let remedy = match tls {
+        let can_speak_tls = match tls {
             SpeaksTls::Always | SpeaksTls::Chosen => {
                 return Options {
                     insecure: self.insecure.unwrap_or_default(),
@@ -114,10 +114,8 @@ impl OptionsDraft {
                     ..options
                 };
             }
-            SpeaksTls::NotChosen => {
-                "add --over-tls, or leave it out; '', 0s or =false takes a stored one away"
-            }
-            SpeaksTls::Never => "leave it out",
+            SpeaksTls::NotChosen => true,
+            SpeaksTls::Never => false,
         };
         let given = [
             ("insecure", self.insecure == Some(true)),
@@ -126,6 +124,13 @@ impl OptionsDraft {
         ];
         let given = given.into_iter().chain(self.own.given());
         for (field, _) in given.filter(|(_, is_given)| *is_given) {
+            let remedy = match can_speak_tls {
+                true => format!(
+                    "add --over-tls, or leave it out; {} takes a stored one away",
+                    clearing_flag(field)
+                ),
+                false => "leave it out".to_owned(),
+            };
             problems.add(field, "this check does not speak TLS", remedy);
         }
         options
@@ -141,6 +146,16 @@ impl OptionsDraft {
     pub(super) fn names_backend(&self) -> bool {
         named(self.connect_to.as_deref()).is_some()
     }
+}
+
+/// The flag and value that remove an option of TLS in an edit.
+fn clearing_flag(field: &str) -> String {
+    let value = match field {
+        "insecure" => "=false",
+        "cert_warn" => " 0s",
+        _ => " ''",
+    };
+    format!("--{}{value}", field.replace('_', "-"))
 }
 
 /// The names of the options below a kind, as [`Options::fields`] takes them.

@@ -209,6 +209,10 @@ mod tests {
             "tls_ca",
         ];
         assert_eq!(fields, expected);
+        let said = wrong.check(None).unwrap_err().to_string();
+        for flag in ["--insecure=false", "--cert-warn 0s", "--tls-ca ''"] {
+            assert!(said.contains(flag), "{flag}: {said}");
+        }
     }
 
     #[test]
