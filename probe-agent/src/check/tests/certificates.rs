@@ -93,9 +93,10 @@ async fn a_missing_intermediate_is_named() {
     let checked = check_tls(address, &root, HttpDraft::default()).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TlsUntrusted);
-    assert!(
-        text.ends_with("does not send the intermediate certificate of Example Intermediate R3"),
-        "{text}"
+    assert_eq!(
+        text,
+        "certificate is of no trusted authority: Example Intermediate R3 is a private root, or an \
+         intermediate that the server does not send"
     );
     assert!(checked.observation.unwrap().hint.contains("fullchain.pem"));
 }

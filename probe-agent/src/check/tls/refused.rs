@@ -234,8 +234,8 @@ fn untrusted(
         }
         Issuer::Missing(name) => {
             let text = format!(
-                "certificate is of no trusted authority: the server does not send the \
-                 intermediate certificate of {name}"
+                "certificate is of no trusted authority: {name} is a private root, or an \
+                 intermediate that the server does not send"
             );
             let hint = "give the server the whole chain (often fullchain.pem), or trust that \
                         authority with --tls-ca FILE if it is your own";
