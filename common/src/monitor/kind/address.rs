@@ -220,6 +220,10 @@ impl HostPort {
             let message = format!("`{shown}` names no host: nothing stands before the port");
             return Err(Refused::new(message, remedy));
         }
+        if host.parse::<Ipv6Addr>().is_ok() {
+            let message = "an IPv6 address needs brackets before a port";
+            return Err(Refused::new(message, format!("write [{host}]:{port}")));
+        }
         let name = HostName::parse(&host, &shown, remedy)?;
         let address = Self { name, port };
         // A database's name says nothing about its server, but a path on a web server is what people watch.
@@ -408,6 +412,7 @@ mod tests {
             (":5432", "`:5432` names no host: nothing stands before"),
             ("db:", "no port follows the `:`; use a number"),
             ("udp://db:53", "connects over TCP; write db:53 for"),
+            ("::1:31110", "brackets before a port; write [::1]:31110"),
             ("db:0", "`0` is no port"),
             ("db:65536", "`65536` is no port"),
             ("db:postgres", "`postgres` is no port"),
