@@ -111,7 +111,12 @@ impl DnsDraft {
                 Some(answer) => answers.push(answer),
                 None => {
                     let message = format!("`{}` cannot be the data of {record} records", cut(text));
-                    problems.add(FIELD, message, format!("write {}", record.example()));
+                    let other = match text.trim().parse::<IpAddr>() {
+                        Ok(IpAddr::V6(_)) if record == Record::A => ", or use --record AAAA",
+                        Ok(IpAddr::V4(_)) if record == Record::Aaaa => ", or use --record A",
+                        Ok(_) | Err(_) => "",
+                    };
+                    problems.add(FIELD, message, format!("write {}{other}", record.example()));
                 }
             }
         }

@@ -249,3 +249,14 @@ fn a_response_code_is_understood_in_any_case_and_shown_whatever_it_is() {
     assert!("RCODE 9".parse::<Rcode>().is_err());
     assert_eq!(Rcode(9).to_string(), "RCODE 9");
 }
+
+#[test]
+fn an_address_of_the_other_family_names_its_record_type() {
+    for (record, answer, remedy) in [
+        ("A", "::1", "or use --record AAAA"),
+        ("AAAA", "192.0.2.1", "or use --record A"),
+    ] {
+        let said = refused(&of("example.com", record, &[answer]), None);
+        assert!(said.ends_with(remedy), "{said}");
+    }
+}
