@@ -1,10 +1,12 @@
 //! Certificates and keys as flags and configuration files name them: a file, `env:NAME`, or the PEM itself, which
 //! `export` writes.
 
-use std::io::ErrorKind;
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
-use vigilmon_runtime::files;
+use vigilmon_common::text;
+use vigilmon_runtime::files::VALUE_MAX;
 
 /// The PEM; an empty text is none. Files are named relative to the folder.
 ///
@@ -27,13 +29,18 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
     let path = folder.join(given.strip_prefix('@').unwrap_or(given));
     let shown = path.display();
     // Read once: it may be a pipe.
-    let text = files::text(&path, files::VALUE_MAX).map_err(|error| match error.kind() {
-        ErrorKind::Other => format!("{shown}: {error}; {MAKE_PEM}"),
-        _ => format!("cannot read {shown}: {error}"),
-    })?;
-    match is_pem(&text) {
-        true => Ok(text),
-        false => Err(format!("{shown} holds no PEM; it begins with -----BEGIN")),
+    let mut bytes = Vec::new();
+    File::open(&path)
+        .and_then(|file| file.take(VALUE_MAX + 1).read_to_end(&mut bytes))
+        .map_err(|error| format!("cannot read {shown}: {error}"))?;
+    if bytes.len() as u64 > VALUE_MAX {
+        return Err(format!("{shown}: it is longer than {VALUE_MAX} bytes"));
+    }
+    match text::decode(&bytes) {
+        Ok(text) if is_pem(&text) => Ok(text.into_owned()),
+        Ok(_) => Err(format!("{shown} holds no PEM; it begins with -----BEGIN")),
+        Err(error) if is_pem(&String::from_utf8_lossy(&bytes)) => Err(format!("{shown} {error}")),
+        Err(_) => Err(format!("{shown} holds no PEM; {MAKE_PEM}")),
     }
 }
 
@@ -70,6 +77,7 @@ mod tests {
         assert_eq!(read(" ").as_deref(), Ok(""));
         for (given, said) in [
             ("ca.der", "make PEM of it: openssl x509"),
+            ("ca.der", "ca.der holds no PEM; if it is binary"),
             ("empty", "PEM"),
             ("gone.pem", "cannot read"),
             ("env:VIGILMON_NO_SUCH_VARIABLE", "is not set"),
