@@ -157,6 +157,10 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     if !demands.is_empty() {
         lines.extend(format::filled("demands", demands, "; "));
     }
+    let tls = spec.kind.as_ref().map(demands::tls_words);
+    if let Some(tls) = tls.filter(|words| !words.is_empty()) {
+        lines.extend(format::filled("tls", tls, "; "));
+    }
     lines.push(format!("  severity  {}", format::severity(spec.severity)));
     if !spec.labels.is_empty() {
         lines.extend(format::filled("labels", labels(&spec), ", "));

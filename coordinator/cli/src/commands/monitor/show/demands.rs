@@ -30,7 +30,14 @@ pub(super) fn words_of_check(check: &v1::CheckKind) -> Vec<String> {
     let (what, over_tls, more) = match &check.kind {
         Some(Kind::Tcp(tcp)) => ("a connection".to_owned(), tcp.over_tls, tcp.expect.as_str()),
         Some(Kind::Tls(_)) => ("a handshake".to_owned(), true, ""),
-        Some(Kind::Ping(ping)) => (format!("at most {} loss", ping.max_loss), false, ""),
+        Some(Kind::Ping(ping)) => {
+            let of = match ping.packets {
+                None => String::new(),
+                Some(1) => " of 1 packet".to_owned(),
+                Some(packets) => format!(" of {packets} packets"),
+            };
+            (format!("at most {} loss{of}", ping.max_loss), false, "")
+        }
         Some(Kind::Dns(dns)) => {
             let answers = dns.answers.iter().map(|answer| printable(answer));
             let demands = std::iter::once(rcode(dns).to_owned()).chain(answers);
@@ -48,6 +55,29 @@ pub(super) fn words_of_check(check: &v1::CheckKind) -> Vec<String> {
         said.push(format!("answers \"{more}\""));
     }
     said.extend(limits(check.max_latency.as_ref(), &check.degraded_latency));
+    said
+}
+
+/// The options of TLS that are set.
+pub(super) fn tls_words(kind: &v1::monitor_spec::Kind) -> Vec<String> {
+    use v1::monitor_spec::Kind::{Check, Http};
+    let (ca, client, warn) = match kind {
+        Http(http) => (&http.tls_ca, &http.client_cert, &http.cert_warn),
+        Check(check) => (&check.tls_ca, &check.client_cert, &check.cert_warn),
+    };
+    let mut said = Vec::new();
+    if !ca.is_empty() {
+        said.push("own CA".to_owned());
+    }
+    if !client.is_empty() {
+        said.push("client certificate".to_owned());
+    }
+    let spans = warn.iter().map(|span| format::span_text(Some(span)));
+    match spans.collect::<Vec<_>>().join(", ").as_str() {
+        "" => {}
+        "0s" => said.push("no expiry warning".to_owned()),
+        spans => said.push(format!("warns {spans} before expiry")),
+    }
     said
 }
 
@@ -251,5 +281,42 @@ mod tests {
         assert!(!shown.contains("hunter2"), "{shown}");
         let said = words(&spec()).join("\n");
         assert!(!said.contains("hunter2"), "{said}");
+    }
+
+    #[test]
+    fn options_of_tls_are_said_where_they_are_set() {
+        let said = |pem: &str, days: &[i64]| {
+            let span = |days: &i64| prost_types::Duration {
+                seconds: days * 86_400,
+                nanos: 0,
+            };
+            let http = v1::HttpSpec {
+                tls_ca: pem.to_owned(),
+                client_cert: pem.to_owned(),
+                cert_warn: days.iter().map(span).collect(),
+                ..spec()
+            };
+            tls_words(&v1::monitor_spec::Kind::Http(http)).join("; ")
+        };
+        assert_eq!(said("", &[]), "");
+        assert_eq!(said("", &[0]), "no expiry warning");
+        assert_eq!(
+            said("PEM", &[60, 10]),
+            "own CA; client certificate; warns 60d, 10d before expiry"
+        );
+    }
+
+    #[test]
+    fn a_ping_says_how_many_packets_it_sends() {
+        let ping = v1::PingCheck {
+            packets: Some(5),
+            max_loss: "20%".to_owned(),
+            ..Default::default()
+        };
+        let check = v1::CheckKind {
+            kind: Some(Kind::Ping(ping)),
+            ..Default::default()
+        };
+        assert_eq!(words_of_check(&check), ["at most 20% loss of 5 packets"]);
     }
 }
