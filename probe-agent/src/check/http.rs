@@ -1,12 +1,13 @@
 //! One HTTP check: from the first connection to the judgement, redirects included.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, Version, header};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use vigilmon_common::assertion::{self, Answer, Needed, Verdict};
-use vigilmon_common::monitor::HttpSpec;
+use vigilmon_common::monitor::{HttpSpec, OwnCertificates};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::redact;
 use vigilmon_common::result::Observation;
@@ -104,10 +105,18 @@ async fn ask(
         return plain(checker, spec, hop, cookies, stream, &reading, trace).await;
     }
     let host = hop.url.host_str().unwrap_or_default();
+    // By host, not by origin: a redirect from http to https must keep the client certificate.
+    let own = match hop.url.host() == spec.url.host() {
+        true => Cow::Borrowed(&spec.own),
+        false => Cow::Owned(OwnCertificates {
+            authorities: spec.own.authorities.clone(),
+            client: None,
+        }),
+    };
     let peer = Peer {
         host,
         insecure: spec.insecure,
-        own: &spec.own,
+        own: &own,
     };
     let stream = checker.tls.handshake(stream, peer, trace).await?;
     let version = match stream.get_ref().1.alpn_protocol() {

@@ -81,3 +81,30 @@ async fn a_server_that_wants_a_certificate_of_its_clients_gets_the_one_of_the_mo
     let stranger = check(address.port(), showing(client_of(&authority()))).await;
     assert!(stranger.outcome.is_down(), "{stranger:?}");
 }
+
+#[tokio::test]
+async fn a_redirect_to_another_host_keeps_the_authority_and_drops_the_client_certificate() {
+    let (root, clients) = (authority(), authority());
+    let (strict, _) = serve_tls(serving_clients_of(&clients, &root));
+    let (open, _) = serve_tls(config(identity(&root, "localhost", |_| {}), &[]));
+    for (host, to, is_up) in [
+        ("localhost", strict, true),
+        ("127.0.0.1", strict, false),
+        ("127.0.0.1", open, true),
+    ] {
+        let location = format!("location: https://localhost:{}/", to.port());
+        let (from, _) = answer(response("302 Found", &[location.as_str()], b""));
+        let (certificate, key) = client_of(&clients);
+        let http = HttpDraft {
+            own: OwnCertificatesDraft {
+                authorities: Some(root.pem()),
+                certificate: Some(certificate),
+                key: Some(key.into()),
+            },
+            ..HttpDraft::default()
+        };
+        let url = format!("http://{host}:{}/", from.port());
+        let checked = checker().check(&spec(&url, http), AMPLE).await;
+        assert_eq!(checked.outcome == Outcome::Up, is_up, "{host}: {checked:?}");
+    }
+}
