@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use rustix::process::Signal;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{EVERY, HOOK, SOON, Scene};
+use crate::scene::{EVERY, HOOK, SOON, Scene, first_answer};
 
 const REGION: &str = "sa-east";
 /// An agent is connected so soon after its coordinator's return.
@@ -171,4 +172,60 @@ fn a_revoked_agent_is_shown_the_door() {
         of_region().is_none_or(|now| now["state"] != "connected"),
         "{row:#}"
     );
+}
+
+#[test]
+fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
+    /// Also the time that this test has to send its signal.
+    const TIMEOUT: Duration = Duration::from_secs(5);
+    /// Marks the one request that is never answered.
+    const HELD: u16 = 202;
+    let scene = Scene::start();
+    let mut agent = Agent::start(&scene.up, REGION);
+    let target = Target::start();
+    let (url, timeout) = (target.url(), format!("{}s", TIMEOUT.as_secs()));
+    let add = [
+        "monitor",
+        "add",
+        "site",
+        "--http",
+        &url,
+        "--regions",
+        REGION,
+        "--every",
+        &timeout,
+        "--timeout",
+        &timeout,
+    ];
+    scene.cli.ok(&add);
+    scene.wait_for_status("site", "up");
+
+    let held = Behaviour {
+        status: HELD,
+        ..Behaviour::silent()
+    };
+    target.behave_once_in(REGION, held);
+    let asked = wait::until("a check is under way", SOON, || first_answer(&target, HELD));
+    agent.process().signal(Signal::STOP);
+    wait::until_true("its timeout has passed", SOON, || {
+        asked.elapsed() > TIMEOUT + EVERY
+    });
+    agent.process().signal(Signal::CONT);
+
+    let results = || {
+        scene
+            .cli
+            .rows(&["monitor", "results", "site", "--since", "10m"])
+    };
+    wait::until_a_command_says("the agent reports its pause", SOON, || {
+        results().iter().any(|row| {
+            let text = row["reason"]["text"].as_str().unwrap_or_default();
+            row["outcome"] == "inconclusive" && text.contains("stood still")
+        })
+    });
+    target.wait_for_hits(&[REGION], 1, SOON);
+    scene.wait_for_status("site", "up");
+    let rows = results();
+    assert!(rows.iter().all(|row| row["outcome"] != "down"), "{rows:#?}");
+    assert_eq!(scene.told("site"), Vec::<String>::new());
 }
