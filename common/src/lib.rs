@@ -9,6 +9,7 @@
 pub mod address;
 pub mod assertion;
 pub mod certificate;
+pub mod cluster;
 pub mod decide;
 pub mod difference;
 pub mod duration;

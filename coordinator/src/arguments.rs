@@ -3,6 +3,7 @@
 
 use clap::{Parser, Subcommand};
 
+use crate::copy::CopyArgs;
 use crate::options::DaemonFlags;
 use crate::restore::RestoreArgs;
 
@@ -33,4 +34,6 @@ pub struct Arguments {
 pub enum Instead {
     /// Make an empty data folder of a backup, while no coordinator runs on it
     Restore(RestoreArgs),
+    /// Move all data into PostgreSQL, or out of it, while no coordinator runs
+    Copy(CopyArgs),
 }

@@ -13,6 +13,8 @@ use crate::engine::{Actor, Handle, NewApiToken};
 
 /// The file's name within the data folder.
 pub const FILE: &str = "context.toml";
+/// Beside it: the tokens of the agents of `vigilmon up`, by region.
+pub const AGENTS_FILE: &str = "agents.toml";
 
 /// What the command line needs.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -33,34 +35,40 @@ pub struct Context {
 /// # Errors
 /// The file cannot be written, or the engine is stopping.
 pub async fn keep(data: &Path, endpoint: String, engine: &Handle) -> anyhow::Result<PathBuf> {
-    let path = data.join(FILE);
-    let former: Option<Context> = fs::read_to_string(&path)
-        .ok()
-        .and_then(|text| toml::from_str(&text).ok());
-    let kept = former.as_ref().map(|f| f.token.clone());
-    let token = match kept.filter(|token| engine.api_token(token).is_some()) {
-        Some(token) => token,
-        None => {
-            let token = NewApiToken::admin(FILE);
-            let made = engine.create_api_token(Actor::coordinator(), token);
-            made.await?.1
+    write(data, endpoint, data, &token(data, engine).await?)?;
+    Ok(data.join(FILE))
+}
+
+/// The token of the file while it is good, else a new one.
+pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String> {
+    match read(&data.join(FILE)) {
+        Ok(former) if engine.api_token(&former.token).is_some() => Ok(former.token),
+        _ => {
+            let made = engine.create_api_token(Actor::coordinator(), NewApiToken::admin(FILE));
+            Ok(made.await?.1)
         }
-    };
-    let ca_file = data.join(crate::tls::CA_FILE);
+    }
+}
+
+/// Writes the file unless it says the same; `keys` is the folder of the authority.
+pub(crate) fn write(data: &Path, endpoint: String, keys: &Path, token: &str) -> anyhow::Result<()> {
+    let path = data.join(FILE);
+    let former = read(&path).ok();
+    let ca_file = keys.join(crate::tls::CA_FILE);
     let project = former
         .as_ref()
         .map_or_else(|| "default".to_owned(), |f| f.project.clone());
     let context = Context {
         endpoint,
         ca_file,
-        token,
+        token: token.to_owned(),
         project,
     };
     if former.as_ref() != Some(&context) {
         write_private(&path, &toml::to_string(&context)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
-    Ok(path)
+    Ok(())
 }
 
 /// Reads the file.

@@ -1,6 +1,7 @@
 //! The coordinator as a process of its own: flags, environment and file say what [`crate::app`]
 //! is to do.
 
+use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -14,18 +15,26 @@ use vigilmon_runtime::telemetry::{self, Logs};
 use vigilmon_runtime::terminal::{complain, misused};
 use vigilmon_runtime::{service, settings};
 
-use crate::app::{App, Local};
+use crate::app::{Coordinator, Local};
 use crate::arguments::{Arguments, Instead};
-use crate::health;
 use crate::options::{DaemonFlags, Options};
-use crate::restore::{self, RestoreArgs};
+use crate::{copy, health, restore};
 
 /// The whole program, from its arguments to its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    if let Some(Instead::Restore(args)) = &arguments.instead {
-        return restored(args);
+    match &arguments.instead {
+        Some(Instead::Restore(args)) => {
+            return exit_code(restore::run(args).map(|said| complain(&said)));
+        }
+        Some(Instead::Copy(args)) => {
+            return match args.check() {
+                Ok(plan) => exit_code(copy(&plan)),
+                Err(problems) => misused(&settings::complaint("vigilmon-coordinator", &problems)),
+            };
+        }
+        None => {}
     }
     let (options, logging) = match arguments.daemon.check() {
         Ok(checked) => checked,
@@ -46,6 +55,10 @@ pub fn main() -> ExitCode {
             Err(error) => return misused(&format!("error: {error}\n")),
         }
     };
+    exit_code(done)
+}
+
+fn exit_code(done: anyhow::Result<()>) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -55,17 +68,10 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn restored(args: &RestoreArgs) -> ExitCode {
-    match restore::run(args) {
-        Ok(said) => {
-            complain(&said);
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            complain(&format!("error: {error:#}\n"));
-            ExitCode::FAILURE
-        }
-    }
+#[tokio::main]
+async fn copy(plan: &copy::Plan) -> anyhow::Result<()> {
+    let said = plan.run(SystemClock::shared()).await?;
+    Ok(std::io::stdout().write_all(said.as_bytes())?)
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -79,13 +85,9 @@ async fn serve(daemon: &DaemonFlags, options: Options, logs: &Logs) -> anyhow::R
     let tasks = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&tasks);
     let mut hangups = Hangups::listen()?;
-    let app = App::start(options, Local::default(), SystemClock::shared()).await?;
+    let app = Coordinator::start(options, Local::default(), SystemClock::shared()).await?;
     service::ready();
-    let engine = app.engine.clone();
-    service::keep_alive(&tasks, move || {
-        let engine = engine.clone();
-        async move { engine.answers().await }
-    });
+    service::keep_alive(&tasks, app.liveness());
     loop {
         tokio::select! {
             () = app.wait(&stop) => break,
@@ -98,7 +100,7 @@ async fn serve(daemon: &DaemonFlags, options: Options, logs: &Logs) -> anyhow::R
 
 /// Reads everything again and takes what may change while it runs; if anything is wrong, all stays
 /// as it was.
-fn reload(daemon: &DaemonFlags, app: &App, logs: &Logs) {
+fn reload(daemon: &DaemonFlags, app: &Coordinator, logs: &Logs) {
     service::reloading();
     let changed = daemon.check().map_err(anyhow::Error::from);
     let changed = changed.and_then(|(options, logging)| {

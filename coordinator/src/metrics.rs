@@ -8,7 +8,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
@@ -108,9 +108,12 @@ impl Metrics {
     /// All at zero.
     #[must_use]
     pub fn new() -> Self {
-        let mut registry = Registry::with_prefix("vigilmon");
-        let build = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("build", "The build that runs", build);
+        Self::with_http(Arc::default())
+    }
+
+    /// Those of one term; the HTTP server lasts longer.
+    pub(crate) fn with_http(http: Arc<HttpMetrics>) -> Self {
+        let mut registry = of_process(&http, true);
         // From half a millisecond to about eight seconds.
         let commit = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let made = Self {
@@ -120,7 +123,7 @@ impl Metrics {
             outbox_pending: Family::default(),
             monitors: Family::default(),
             heartbeats: Heartbeats::default(),
-            http: Arc::default(),
+            http,
             incidents: Family::default(),
             agents: Family::default(),
             lateness: Gauge::default(),
@@ -146,7 +149,6 @@ impl Metrics {
         );
         registry.register("monitors", "Monitors by status", made.monitors.clone());
         made.heartbeats.register(&mut registry);
-        made.http.register(&mut registry);
         registry.register("incidents_open", "Open incidents", made.incidents.clone());
         registry.register("region_agents", "Agents by region", made.agents.clone());
         registry.register(
@@ -184,9 +186,34 @@ impl Metrics {
     /// The text that Prometheus reads.
     #[must_use]
     pub fn render(&self) -> String {
-        let mut text = String::new();
-        // Writing to a string does not fail.
-        let _ = encode(&mut text, &self.registry);
-        text
+        render(&self.registry)
     }
+}
+
+impl HttpMetrics {
+    /// The text that Prometheus reads of a coordinator that does not lead.
+    pub(crate) fn render_standby(&self) -> String {
+        render(&of_process(self, false))
+    }
+}
+
+/// The metrics that a coordinator has in any role.
+fn of_process(http: &HttpMetrics, leads: bool) -> Registry {
+    let mut registry = Registry::with_prefix("vigilmon");
+    let build = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
+    registry.register("build", "The build that runs", build);
+    registry.register(
+        "coordinator_leads",
+        "Whether this coordinator leads",
+        ConstGauge::new(i64::from(leads)),
+    );
+    http.register(&mut registry);
+    registry
+}
+
+fn render(registry: &Registry) -> String {
+    let mut text = String::new();
+    // Writing to a string does not fail.
+    let _ = encode(&mut text, registry);
+    text
 }

@@ -15,6 +15,7 @@ use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 
 use crate::smtp::Smtp;
+use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
 
 mod check;
@@ -36,6 +37,23 @@ pub struct Flags {
     /// The folder that holds everything; made when it does not exist [default: ./vigilmon-data]
     #[arg(long, value_name = "DIR", env = "VIGILMON_DATA")]
     pub data: Option<PathBuf>,
+    /// Keep all data in PostgreSQL, which coordinators can share: postgres://user:password@host/database
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "VIGILMON_STORE",
+        hide_env_values = true
+    )]
+    pub store: Option<String>,
+    /// A file that holds that URL
+    #[arg(long, value_name = "FILE", env = "VIGILMON_STORE_FILE")]
+    pub store_file: Option<PathBuf>,
+    /// The folder with secret.key, ca.pem and ca.key [default: the data folder]
+    #[arg(long, value_name = "DIR", env = "VIGILMON_KEYS")]
+    pub keys: Option<PathBuf>,
+    /// Where other coordinators reach gRPC here [default: the address from which it reaches the database]
+    #[arg(long, value_name = "HOST:PORT", env = "VIGILMON_ADVERTISE")]
+    pub advertise: Option<String>,
     /// Where pages and probes are served [default: 127.0.0.1:8440]
     #[arg(long, value_name = "ADDR", env = "VIGILMON_HTTP")]
     pub http: Option<String>,
@@ -134,6 +152,12 @@ pub struct DaemonFlags {
 pub struct Options {
     /// The data folder.
     pub data: PathBuf,
+    /// The database; `None`: the stores are embedded.
+    pub store: Option<DatabaseUrl>,
+    /// The folder of the keys; `None`: the data folder.
+    pub keys: Option<PathBuf>,
+    /// Where other coordinators reach this one, if the operator says so.
+    pub advertise: Option<String>,
     /// Where HTTP is served.
     pub http: SocketAddr,
     /// Where gRPC is served.

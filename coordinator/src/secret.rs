@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::hmac;
 use vigilmon_common::text;
 use vigilmon_runtime::random;
 use zeroize::Zeroizing;
@@ -44,6 +45,7 @@ pub struct SecretKey(Arc<Inner>);
 struct Inner {
     cipher: RandomizedNonceKey,
     mark: [u8; MARK_LEN],
+    deriving: hmac::Key,
 }
 
 /// Why the key cannot be used. Each message names the file and the remedy.
@@ -111,7 +113,17 @@ impl SecretKey {
         let cipher = RandomizedNonceKey::new(&AES_256_GCM, key).expect("32 bytes are a key");
         let mut mark = [0; MARK_LEN];
         mark.copy_from_slice(&digest(&SHA256, key).as_ref()[..MARK_LEN]);
-        Self(Arc::new(Inner { cipher, mark }))
+        let deriving = hmac::Key::new(hmac::HMAC_SHA256, key);
+        Self(Arc::new(Inner {
+            cipher,
+            mark,
+            deriving,
+        }))
+    }
+
+    /// Bytes that only holders of this key can make of a text, and that tell nothing of the key.
+    pub(crate) fn derive(&self, purpose: &[u8]) -> Vec<u8> {
+        hmac::sign(&self.0.deriving, purpose).as_ref().to_vec()
     }
 
     /// Encrypts a secret. Twice the same secret gives two different texts.

@@ -23,7 +23,9 @@ mod machine;
 mod server_tls;
 
 pub use accept::{Secure, accept};
+pub(crate) use machine::host_name;
 pub use machine::server_names;
+pub(crate) use server_tls::OWN_NAME;
 pub use server_tls::{Certificate, CertificateError, ServerTls};
 
 /// The file of the authority's certificate within the data folder.
@@ -106,6 +108,16 @@ impl Authority {
     #[must_use]
     pub fn pem(&self) -> &str {
         &self.pem
+    }
+
+    /// Its certificate and the public half of its key, however their files are encoded.
+    pub(crate) fn public_parts(&self) -> Vec<u8> {
+        let certificates = vigilmon_runtime::tls::certificates(self.pem.as_bytes(), CA_FILE);
+        let certificates = certificates.iter().flatten().flat_map(|one| one.iter());
+        certificates
+            .chain(self.key.public_key_raw())
+            .copied()
+            .collect()
     }
 
     /// The server's certificate for these names and addresses: the one of before while it is for the

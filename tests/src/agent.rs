@@ -15,7 +15,7 @@ pub struct Agent {
     process: Process,
     folder: TempDir,
     token: String,
-    grpc: String,
+    grpc: Vec<String>,
     authority: std::path::PathBuf,
     region: String,
     environment: Vec<(String, OsString)>,
@@ -31,6 +31,21 @@ impl Agent {
     /// As [`Agent::start`], with variables of the environment.
     #[must_use]
     pub fn start_with(up: &Up, region: &str, environment: &[(&str, impl AsRef<OsStr>)]) -> Self {
+        let environment: Vec<(String, OsString)> = environment
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), value.as_ref().to_owned()))
+            .collect();
+        Self::start_at(&[up], region, environment)
+    }
+
+    /// The same with several coordinators, which it tries in this order.
+    #[must_use]
+    pub fn start_at(
+        coordinators: &[&Up],
+        region: &str,
+        environment: Vec<(String, OsString)>,
+    ) -> Self {
+        let up = coordinators[0];
         let made = up
             .cli()
             .json(&["agent", "token", "add", "--region", region]);
@@ -39,12 +54,8 @@ impl Agent {
             .expect("the token is printed once")
             .to_owned();
         let folder = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
-        let authority = up.data().join("ca.pem");
-        let environment: Vec<(String, OsString)> = environment
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), value.as_ref().to_owned()))
-            .collect();
-        let grpc = up.grpc();
+        let authority = up.authority();
+        let grpc: Vec<String> = coordinators.iter().map(|up| up.grpc()).collect();
         let process = launch(
             folder.path(),
             &grpc,
@@ -70,7 +81,7 @@ impl Agent {
         let made = up.cli().ok(&["agent", "token", "add", "--region", region]);
         let folder = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
         let (file, token) = (folder.path().join("agent.toml"), made.trim().to_owned());
-        let authority = up.data().join("ca.pem");
+        let authority = up.authority();
         let settings = format!(
             "coordinator = [\"https://{}\"]\nregion = \"{region}\"\nname = \"{region}-1\"\n\
              ca_file = \"{}\"\ntoken_file = \"agent.token\"\n[addresses]\nallow = [\"127.0.0.0/8\"]\n",
@@ -87,7 +98,7 @@ impl Agent {
             process,
             folder,
             token,
-            grpc: up.grpc(),
+            grpc: vec![up.grpc()],
             authority,
             region: region.to_owned(),
             environment: vec![],
@@ -116,7 +127,7 @@ impl Agent {
 
 fn launch(
     folder: &Path,
-    grpc: &str,
+    grpc: &[String],
     authority: &Path,
     region: &str,
     token: &str,
@@ -126,12 +137,11 @@ fn launch(
     let environment = environment.iter();
     environment
         .fold(plan, |plan, (name, value)| plan.env(name, value))
-        .args([
-            "--coordinator",
-            &format!("https://{grpc}"),
-            "--region",
-            region,
-        ])
+        .args(
+            grpc.iter()
+                .map(|one| format!("--coordinator=https://{one}")),
+        )
+        .args(["--region", region])
         .args(["--allow-net", "127.0.0.0/8", "--ca-file"])
         .args([authority])
         .env("VIGILMON_AGENT_TOKEN", token)

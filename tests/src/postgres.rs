@@ -1,9 +1,10 @@
 //! A real PostgreSQL that a test can stop and start again.
 
 use std::fs;
+use std::io::Write;
 use std::os::unix::fs::{PermissionsExt, chown};
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Signal, getuid};
@@ -30,48 +31,98 @@ impl Postgres {
     /// Makes a cluster and starts it.
     #[must_use]
     pub fn start() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
-        let account = getuid().is_root().then(account);
-        if let Some(account) = account {
-            chown(folder.path(), Some(account), Some(account)).expect("root may do that");
+        Self::start_with(|_| String::new())
+    }
+
+    /// The same with lines for `postgresql.conf`, which may name PEM files put into the folder that is
+    /// given. The role `app` gets in as it is, others by their passwords.
+    #[must_use]
+    pub fn start_with(settings: impl FnOnce(&Path) -> String) -> Self {
+        let mut postgres = Self::empty();
+        postgres.make(
+            "initdb",
+            &["-U", "app", "-A", "trust", "-E", "UTF8", "--locale=C"],
+        );
+        let data = postgres.data();
+        let access = "host all,replication app all trust\nhost all all all scram-sha-256\n";
+        fs::write(data.join("pg_hba.conf"), access).expect("the folder is ours");
+        let settings = format!("fsync = off\n{}\n", settings(&data));
+        fs::write(data.join("postgresql.conf"), settings).expect("the folder is ours");
+        for file in fs::read_dir(&data).expect("the folder is ours").flatten() {
+            if file
+                .path()
+                .extension()
+                .is_some_and(|ending| ending == "pem")
+            {
+                postgres.give(&file.path(), 0o600);
+            }
         }
-        let all = fs::Permissions::from_mode(0o700);
-        fs::set_permissions(folder.path(), all).expect("the folder is ours");
-        let programs = programs();
-        let mut postgres = Self {
-            folder,
-            programs,
-            account,
-            port: ports::free(),
-            server: None,
-        };
-        postgres.make_cluster();
         postgres.start_again();
         postgres
     }
 
-    fn make_cluster(&self) {
-        let made = Plan::new(self.programs.join("initdb"))
-            .args([
-                "-U",
-                "app",
-                "-A",
-                "trust",
-                "-E",
-                "UTF8",
-                "--locale=C",
-                "--no-sync",
-                "-D",
-            ])
+    /// Starts a server that replicates this one.
+    #[must_use]
+    pub fn start_standby(&self) -> Self {
+        let mut standby = Self::empty();
+        standby.make("pg_basebackup", &["-R", "-c", "fast", "-d", &self.url()]);
+        standby.start_again();
+        standby
+    }
+
+    /// Starts PgBouncer before it, with two connections for all transactions; its URL.
+    #[must_use]
+    pub fn start_pooler(&self) -> (Process, String) {
+        let (port, file) = (ports::free(), self.folder.path().join("pgbouncer.ini"));
+        let settings = format!(
+            "[databases]\npostgres = host=127.0.0.1 port={} user=app\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
+             listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 2\n",
+            self.port
+        );
+        fs::write(&file, settings).expect("the folder is ours");
+        self.give(&file, 0o600);
+        let plan = Plan::new("/usr/sbin/pgbouncer")
+            .args([&file])
+            .account(self.account);
+        (
+            plan.start(&file.with_extension("log")),
+            format!("postgres://app@127.0.0.1:{port}/postgres"),
+        )
+    }
+
+    fn empty() -> Self {
+        let folder = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
+        let postgres = Self {
+            folder,
+            programs: programs(),
+            account: getuid().is_root().then(account),
+            port: ports::free(),
+            server: None,
+        };
+        postgres.give(postgres.folder.path(), 0o700);
+        postgres
+    }
+
+    /// Gives a file to the server's account.
+    fn give(&self, path: &Path, mode: u32) {
+        chown(path, self.account, self.account).expect("root may do that");
+        fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("it is ours");
+    }
+
+    /// Runs a program that makes the data folder.
+    fn make(&self, program: &str, arguments: &[&str]) {
+        let made = Plan::new(self.programs.join(program))
+            .args(arguments)
+            .args(["--no-sync", "-D"])
             .args([self.data()])
             .folder(self.folder.path())
             .account(self.account)
             .command()
             .output()
-            .expect("initdb can be started");
+            .expect("it can be started");
         assert!(
             made.status.success(),
-            "initdb: {}",
+            "{program}: {}",
             String::from_utf8_lossy(&made.stderr)
         );
     }
@@ -80,7 +131,7 @@ impl Postgres {
     pub fn start_again(&mut self) {
         let log = std::env::temp_dir().join(format!("{}.log", self.name()));
         let server = Plan::new(self.programs.join("postgres"))
-            .args(["-h", "127.0.0.1", "-c", "fsync=off", "-p"])
+            .args(["-h", "127.0.0.1", "-p"])
             .args([self.port.to_string()])
             .args([
                 "-k".as_ref(),
@@ -116,6 +167,32 @@ impl Postgres {
         server.wait(STOP_WITHIN);
     }
 
+    /// Ends it at once, without a checkpoint.
+    pub fn crash(&mut self) {
+        if let Some(mut server) = self.server.take() {
+            // Killed outright it would leave shared memory behind.
+            server.signal(Signal::QUIT);
+            server.wait(STOP_WITHIN);
+        }
+    }
+
+    /// Runs statements; what they select.
+    #[track_caller]
+    pub fn sql(&self, statements: &str) -> String {
+        sql(&self.url(), statements)
+    }
+
+    #[must_use]
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// The id of its first process.
+    #[must_use]
+    pub fn id(&self) -> u32 {
+        self.server.as_ref().expect("it runs").id()
+    }
+
     /// The URL of a database in it.
     #[must_use]
     pub fn url(&self) -> String {
@@ -138,17 +215,33 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        if let Some(mut server) = self.server.take() {
-            // Killed outright it would leave shared memory behind.
-            server.signal(Signal::QUIT);
-            server.wait(STOP_WITHIN);
-        }
+        self.crash();
         let _ = fs::remove_file(std::env::temp_dir().join(format!("{}.log", self.name())));
     }
 }
 
+#[track_caller]
+pub(crate) fn sql(url: &str, statements: &str) -> String {
+    let mut psql = Command::new(programs().join("psql"));
+    psql.args(["-XAtq", "-v", "ON_ERROR_STOP=1", url]);
+    let mut psql = psql
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("psql can be started");
+    psql.stdin
+        .take()
+        .expect("it is piped")
+        .write_all(statements.as_bytes())
+        .expect("psql reads");
+    let done = psql.wait_with_output().expect("psql ends");
+    assert!(done.status.success(), "{statements}");
+    String::from_utf8_lossy(&done.stdout).trim().to_owned()
+}
+
 /// Where Debian keeps the newest server's programs.
-fn programs() -> PathBuf {
+#[must_use]
+pub fn programs() -> PathBuf {
     let versions = fs::read_dir("/usr/lib/postgresql")
         .into_iter()
         .flatten()

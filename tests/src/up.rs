@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::cli::Cli;
+use crate::database::Database;
 use crate::process::{Plan, Process};
 use crate::programs;
 use crate::{background, ports, wait};
@@ -24,6 +25,7 @@ pub struct Options {
     arguments: Vec<String>,
     environment: Vec<(String, String)>,
     within: Vec<OsString>,
+    is_embedded: bool,
 }
 
 impl Options {
@@ -35,6 +37,7 @@ impl Options {
             arguments: vec![],
             environment: vec![],
             within: vec![],
+            is_embedded: std::env::var("VIGILMON_TEST_STORE").as_deref() != Ok("postgres"),
         }
     }
 
@@ -47,6 +50,15 @@ impl Options {
             ..Self::new()
         };
         options.args(&["--allow-net", "127.0.0.0/8"])
+    }
+
+    /// On the embedded stores, also where `VIGILMON_TEST_STORE=postgres` gives each test a database.
+    #[must_use]
+    pub fn embedded(self) -> Self {
+        Self {
+            is_embedded: true,
+            ..self
+        }
     }
 
     /// With a variable of the environment.
@@ -91,6 +103,7 @@ impl Default for Options {
 pub struct Up {
     // Dropped in this order: the process first, then the folder with its log.
     process: Process,
+    database: Option<Database>,
     folder: TempDir,
     http: u16,
     grpc: u16,
@@ -110,8 +123,10 @@ impl Up {
     #[must_use]
     pub fn start_in(folder: TempDir, options: &Options) -> Self {
         let (http, grpc) = (ports::free(), ports::free());
-        let process = launch(folder.path(), http, grpc, options);
+        let database = (!options.is_embedded).then(|| database_for(&data(folder.path())));
+        let process = launch(folder.path(), http, grpc, options, database.as_ref());
         let mut up = Self {
+            database,
             folder,
             http,
             grpc,
@@ -135,6 +150,7 @@ impl Up {
             .start(&folder.path().join(format!("log-{http}")));
         let mut up = Self {
             process,
+            database: None,
             folder,
             http,
             grpc,
@@ -146,7 +162,13 @@ impl Up {
     /// Starts it again on the same data and ports, after it has ended.
     pub fn start_again(&mut self, options: &Options) {
         self.process.kill();
-        self.process = launch(self.folder.path(), self.http, self.grpc, options);
+        self.process = launch(
+            self.folder.path(),
+            self.http,
+            self.grpc,
+            options,
+            self.database.as_ref(),
+        );
         self.wait_until_ready();
     }
 
@@ -198,11 +220,49 @@ impl Up {
         format!("127.0.0.1:{}", self.grpc)
     }
 
+    /// What its `context.toml` says.
+    #[must_use]
+    pub fn context(&self) -> toml::Table {
+        let text = std::fs::read_to_string(self.data().join("context.toml"));
+        text.expect("it is written at the start")
+            .parse()
+            .expect("it is TOML")
+    }
+
+    /// The file of the authority that its gRPC port is trusted by.
+    #[must_use]
+    pub fn authority(&self) -> PathBuf {
+        self.context()["ca_file"]
+            .as_str()
+            .expect("it is a path")
+            .into()
+    }
+
     /// The command that speaks to it.
     #[must_use]
     pub fn cli(&self) -> Cli {
         Cli::new(&self.data().join("context.toml"), self.folder.path())
     }
+}
+
+/// A database with what a data folder holds, if anything.
+fn database_for(data: &Path) -> Database {
+    let database = Database::create();
+    if data.join("state").exists() {
+        let copy = Plan::new(programs::vigilmon("vigilmon-coordinator")).args([
+            "copy",
+            "--to",
+            &database.url(),
+            "--from",
+        ]);
+        let done = copy
+            .args([data])
+            .command()
+            .output()
+            .expect("it can be started");
+        assert!(done.status.success(), "{done:?}");
+    }
+    database
 }
 
 fn data(folder: &Path) -> PathBuf {
@@ -213,10 +273,16 @@ fn data(folder: &Path) -> PathBuf {
 /// Flags among the options that name a port win over the free ones given here.
 #[must_use]
 pub fn launch_in(folder: &Path, options: &Options) -> Process {
-    launch(folder, ports::free(), ports::free(), options)
+    launch(folder, ports::free(), ports::free(), options, None)
 }
 
-fn launch(folder: &Path, http: u16, grpc: u16, options: &Options) -> Process {
+fn launch(
+    folder: &Path,
+    http: u16,
+    grpc: u16,
+    options: &Options,
+    database: Option<&Database>,
+) -> Process {
     let log = folder.join(format!("log-{http}"));
     let given = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
     let is_alone = options.program.starts_with("vigilmon-coordinator");
@@ -237,6 +303,9 @@ fn launch(folder: &Path, http: u16, grpc: u16, options: &Options) -> Process {
         if !given(flag) {
             plan = plan.args([OsString::from(flag), value]);
         }
+    }
+    if let Some(database) = database {
+        plan = plan.env("VIGILMON_STORE", database.url());
     }
     for (name, value) in &options.environment {
         plan = plan.env(name, value);

@@ -21,6 +21,8 @@ use crate::time::Time;
 
 /// So long a deadline waits once it is found to be over: what waits in connections is read by then.
 pub const FIRES_AFTER: Duration = Duration::from_secs(1);
+/// So much longer it waits where a ping may be on its way through another coordinator.
+const FORWARDING: Duration = Duration::from_secs(2);
 
 /// A deadline that may fire.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -40,6 +42,7 @@ pub struct Deadlines {
     /// After which time to look at each.
     ordered: BTreeSet<(Time, MonitorId)>,
     of: HashMap<MonitorId, Entry>,
+    forwarding: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -55,6 +58,11 @@ impl Deadlines {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Says whether pings may also come through other coordinators.
+    pub fn set_forwarded(&mut self, is_forwarded: bool) {
+        self.forwarding = FORWARDING * u32::from(is_forwarded);
     }
 
     /// Sets a heartbeat's deadline in place of its former one; `None`: it has none.
@@ -94,7 +102,7 @@ impl Deadlines {
                 });
             }
             entry.found = Some(now);
-            self.look_again(heartbeat, now + FIRES_AFTER);
+            self.look_again(heartbeat, now + FIRES_AFTER + self.forwarding);
         }
     }
 

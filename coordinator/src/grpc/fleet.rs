@@ -1,6 +1,7 @@
 //! The fleet: agents, regions, and the tokens that let agents in.
 
 use tonic::{Request, Response, Status, async_trait};
+use vigilmon_common::cluster::Listed;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
@@ -34,6 +35,16 @@ impl FleetService for Api {
             .map(|agent| agent_to_wire(&directory, agent));
         let agents = agents.collect();
         Ok(Response::new(v1::ListAgentsResponse { agents }))
+    }
+
+    async fn list_coordinators(
+        &self,
+        request: Request<v1::ListCoordinatorsRequest>,
+    ) -> Result<Response<v1::ListCoordinatorsResponse>, Status> {
+        Caller::reader(&request)?;
+        let all = self.surroundings.coordinators().await?;
+        let coordinators = all.into_iter().map(coordinator_to_wire).collect();
+        Ok(Response::new(v1::ListCoordinatorsResponse { coordinators }))
     }
 
     async fn get_agent(
@@ -191,6 +202,23 @@ fn region_to_wire(directory: &Directory, region: &Region) -> v1::Region {
         display_name: directory.display_name(region),
         agents_connected: count(connected.len()),
         agents_lost: count(lost.len()),
+    }
+}
+
+fn coordinator_to_wire(one: Listed) -> v1::Coordinator {
+    let role = if one.leads {
+        v1::CoordinatorRole::Leader
+    } else {
+        v1::CoordinatorRole::Standby
+    };
+    v1::Coordinator {
+        gone: one.is_gone(),
+        name: one.member.identity.name,
+        address: one.member.identity.address,
+        version: one.member.version,
+        role: role.into(),
+        since: Some(timestamp(one.since)),
+        last_seen: Some(timestamp(one.last_seen)),
     }
 }
 

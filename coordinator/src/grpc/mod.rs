@@ -8,16 +8,24 @@
 //! It decides nothing and keeps nothing. It opens no socket and knows no certificate: streams come
 //! accepted and decrypted.
 
+use std::convert::Infallible;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_stream::Stream;
 use tokio_util::sync::CancellationToken;
+use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
+use tower::{Layer, ServiceExt};
 use vigilmon_proto::limits::{AGENT_MESSAGE_MAX, CONFIGURATION_MAX, REQUEST_MAX, RESPONSE_MAX};
 use vigilmon_proto::v1::admin_service_server::AdminServiceServer;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
@@ -71,10 +79,10 @@ const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Calls at once on one connection.
 const STREAMS_MAX: u32 = 256;
-/// Largest header section of a call, in bytes.
-const HEADERS_MAX: u32 = 16 * 1024;
+/// Largest header section of a call, in bytes: what the HTTP server takes may be forwarded here.
+const HEADERS_MAX: u32 = 80 * 1024;
 
-pub use admin::Surroundings;
+pub use admin::{Coordinators, Surroundings};
 
 /// What the services of the public API share.
 #[derive(Clone)]
@@ -121,23 +129,55 @@ where
     A: AgentService,
     IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
-    let (health, health_service) = tonic_health::server::health_reporter();
-    health
-        .set_service_status("", tonic_health::ServingStatus::Serving)
-        .await;
-    let reflected = reflection.then(|| descriptors().build_v1());
-    let reflected_alpha = reflection.then(|| descriptors().build_v1alpha());
-    let demo = api.demo.clone().map(|site| {
-        let engine = api.engine.clone();
-        bounded!(DemoServiceServer, demo::Demo { site, engine })
+    let router = router(api, agents, reflection).await?;
+    let answer = move |request| {
+        router
+            .clone()
+            .oneshot(request)
+            .map(IntoResponse::into_response)
+    };
+    serve_with(answer, incoming, stop).await
+}
+
+/// Serves whatever `answer` answers until `stop`, then lets calls under way end.
+pub(crate) async fn serve_with<F, IO>(
+    answer: impl Fn(Request) -> F + Clone + Send + 'static,
+    incoming: impl Stream<Item = io::Result<IO>>,
+    stop: impl Future<Output = ()>,
+) -> anyhow::Result<()>
+where
+    F: Future<Output = Response> + Send + 'static,
+    IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
+{
+    let service = tower::service_fn(move |request: Request<tonic::body::Body>| {
+        answer(request.map(Body::new)).map(Ok::<_, Infallible>)
     });
     Server::builder()
         .http2_keepalive_interval(Some(KEEPALIVE_EVERY))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .max_concurrent_streams(STREAMS_MAX)
         .http2_max_header_list_size(HEADERS_MAX)
-        .layer(auth::AuthLayer::new(api.engine.clone()))
-        .add_service(health_service)
+        .serve_with_incoming_shutdown(service, incoming, stop)
+        .await?;
+    Ok(())
+}
+
+/// All services, behind the check of who calls.
+pub(crate) async fn router(
+    api: Api,
+    agents: impl AgentService,
+    reflection: bool,
+) -> anyhow::Result<Router> {
+    let (health, health_service) = tonic_health::server::health_reporter();
+    health
+        .set_service_status("", tonic_health::ServingStatus::Serving)
+        .await;
+    let demo = api.demo.clone().map(|site| {
+        let engine = api.engine.clone();
+        bounded!(DemoServiceServer, demo::Demo { site, engine })
+    });
+    let auth = auth::AuthLayer::new(api.engine.clone());
+    let mut routes = Routes::new(health_service)
         .add_service(
             AgentServiceServer::new(agents)
                 .max_decoding_message_size(AGENT_MESSAGE_MAX)
@@ -158,13 +198,16 @@ where
         .add_service(bounded!(EventServiceServer, api.clone()))
         .add_service(bounded!(SignInServiceServer, api.clone()))
         .add_service(bounded!(AdminServiceServer, api.clone()))
-        .add_service(bounded!(FleetServiceServer, api))
-        .add_optional_service(demo)
-        .add_optional_service(reflected.transpose()?)
-        .add_optional_service(reflected_alpha.transpose()?)
-        .serve_with_incoming_shutdown(incoming, stop)
-        .await?;
-    Ok(())
+        .add_service(bounded!(FleetServiceServer, api));
+    if let Some(demo) = demo {
+        routes = routes.add_service(demo);
+    }
+    if reflection {
+        routes = routes
+            .add_service(descriptors().build_v1()?)
+            .add_service(descriptors().build_v1alpha()?);
+    }
+    Ok(Router::new().fallback_service(auth.layer(routes.prepare())))
 }
 
 fn descriptors() -> tonic_reflection::server::Builder<'static> {

@@ -29,13 +29,16 @@ pub mod demo;
 mod pages;
 mod ping;
 pub mod readiness;
+mod routes;
 mod serve;
 mod status;
 #[cfg(test)]
 mod testkit;
 
 pub use ping::Pings;
+pub(crate) use ping::{BufferedPing, PingBodySize};
 pub use readiness::Readiness;
+pub(crate) use routes::{Client, GivesWay, Handler, Routes};
 pub use serve::{HttpServer, serve};
 pub use status::PublicPages;
 
@@ -72,6 +75,10 @@ pub struct Site {
 /// Who sent a request, as far as the connection tells: through a proxy that is the proxy.
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub IpAddr);
+
+/// Marks a request that names a host of the coordinator at which it arrived.
+#[derive(Clone, Copy)]
+pub(crate) struct KnownHost;
 
 /// The hosts that requests may name.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -119,7 +126,7 @@ fn host_of(header: &str) -> &str {
 }
 
 /// The host that a request names, with its port.
-fn named_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
+pub(crate) fn named_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
     let header = request.headers().get(HOST).and_then(|h| h.to_str().ok());
     // HTTP/2 names the host in the URI.
     header.or_else(|| request.uri().authority().map(|a| a.as_str()))
@@ -182,7 +189,8 @@ async fn bound_time(request: Request, next: Next) -> Response {
 }
 
 async fn check_host(State(site): State<Site>, request: Request, next: Next) -> Response {
-    if named_host(&request).is_some_and(|host| site.hosts.allow(host)) {
+    let is_known = request.extensions().get::<KnownHost>().is_some();
+    if is_known || named_host(&request).is_some_and(|host| site.hosts.allow(host)) {
         return next.run(request).await;
     }
     let text = "this host name is not one of the coordinator's; set --public-url to the address \
@@ -200,7 +208,7 @@ async fn live() -> impl IntoResponse {
     alive()
 }
 
-fn alive() -> impl IntoResponse {
+pub(crate) fn alive() -> impl IntoResponse {
     axum::Json(serde_json::json!({ "status": "live" }))
 }
 
@@ -209,14 +217,20 @@ async fn ready(State(site): State<Site>) -> impl IntoResponse {
     if let Some(failure) = site.engine.stores().failure() {
         missing.push(failure.to_string());
     }
+    readiness_page(&missing)
+}
+
+pub(crate) fn readiness_page(missing: &[String]) -> Response {
     if missing.is_empty() {
-        return (
-            StatusCode::OK,
-            axum::Json(serde_json::json!({ "status": "ready" })),
-        );
+        return axum::Json(serde_json::json!({ "status": "ready" })).into_response();
     }
     let body = serde_json::json!({ "status": "not_ready", "missing": missing });
-    (StatusCode::SERVICE_UNAVAILABLE, axum::Json(body))
+    (StatusCode::SERVICE_UNAVAILABLE, axum::Json(body)).into_response()
+}
+
+pub(crate) fn metrics_page(text: String) -> Response {
+    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    ([(CONTENT_TYPE, kind)], text).into_response()
 }
 
 async fn metrics(State(site): State<Site>, headers: HeaderMap) -> Response {
@@ -231,10 +245,7 @@ async fn metrics(State(site): State<Site>, headers: HeaderMap) -> Response {
 
 async fn metrics_text(State(site): State<Site>) -> Response {
     match site.engine.render_metrics().await {
-        Ok(text) => {
-            let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-            ([(CONTENT_TYPE, kind)], text).into_response()
-        }
+        Ok(text) => metrics_page(text),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
     }
 }

@@ -39,8 +39,10 @@ use crate::secret::SecretKey;
 use crate::token;
 
 mod body;
+mod buffered;
 mod call;
 
+pub(crate) use buffered::{BufferedPing, PingBodySize};
 use call::{Call, Ending, Whose, asks_to_create};
 
 /// How long it may take to store a ping, or to make its heartbeat; whoever hears nothing by then is told to try again.
@@ -135,7 +137,10 @@ impl Pings {
         let (head, body) = request.into_parts();
         let done = match self.begin(&head).await {
             Ok(begun) => {
-                let read = body::read(body, ended).await;
+                let mut read = body::read(body, ended).await;
+                if let Some(PingBodySize(size)) = head.extensions.get() {
+                    read.size = read.size.max(*size);
+                }
                 let whole = read.whole;
                 let stored = self.store(begun, &head.headers, from, read).await;
                 (stored, whole)

@@ -10,12 +10,8 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::ConnectInfo;
-use bytes::Bytes;
-use futures_util::TryFutureExt;
 use http::header::CONNECTION;
-use http::{HeaderValue, Request, Response, Uri, Version};
-use http_body_util::{Either, Full};
+use http::{HeaderValue, Request, Response, Version};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
@@ -24,12 +20,10 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
 
-use super::Peer;
 use super::ping::Pings;
-use super::status::{self, PublicPages};
+use super::routes::{Client, GivesWay, Handler, Routes};
 use crate::engine::IntakeStatus;
 use crate::listener::{ConnectionLimit, Listener, Places};
 use crate::metrics::HttpMetrics;
@@ -40,6 +34,7 @@ mod ping_connection;
 
 use activity::{Activity, TrackedBody};
 use body_deadline::BodyDeadline;
+pub(super) use ping_connection::Ping;
 use ping_connection::{PingConnection, UnderWay};
 
 /// How long the head of a request may take, also of the first and of one that is waited for.
@@ -72,51 +67,48 @@ const DESCRIPTORS_SHARE: u64 = 2;
 
 /// What is behind a listener.
 pub struct HttpServer {
-    /// The pages.
-    pub pages: Router,
-    /// Takes requests at ping URLs, past the pages and their layers.
-    pub pings: Option<Pings>,
-    /// Status pages that have a host name of their own, past all else.
-    pub status_pages: Option<PublicPages>,
+    pub(crate) handler: Arc<dyn Handler>,
     /// Most connections at once.
     pub places: usize,
     /// What may stand before all paths.
     pub base: BasePath,
-    pub(super) intake: IntakeStatus,
-    pub(super) counters: Arc<HttpMetrics>,
+    pub(crate) intake: IntakeStatus,
+    pub(crate) counters: Arc<HttpMetrics>,
 }
 
 impl HttpServer {
     /// What is behind a listener of a process that may have so many descriptors open.
     #[must_use]
     pub fn new(pages: Router, pings: Option<Pings>, descriptors: u64) -> Self {
-        let places = (descriptors / DESCRIPTORS_SHARE).clamp(1, CONNECTIONS_MAX);
-        let of_pings = pings.as_ref();
+        Self::of_routes(
+            Routes {
+                pages,
+                pings,
+                status_pages: None,
+                base: BasePath::default(),
+            },
+            descriptors,
+        )
+    }
+
+    pub(super) fn of_routes(routes: Routes, descriptors: u64) -> Self {
+        let pings = routes.pings.as_ref();
         Self {
-            intake: of_pings.map(Pings::intake).unwrap_or_default(),
-            counters: of_pings.map(Pings::counters).unwrap_or_default(),
-            pages,
-            pings,
-            status_pages: None,
+            intake: pings.map(Pings::intake).unwrap_or_default(),
+            counters: pings.map(Pings::counters).unwrap_or_default(),
+            ..Self::of(Arc::new(routes), descriptors)
+        }
+    }
+
+    pub(crate) fn of(handler: Arc<dyn Handler>, descriptors: u64) -> Self {
+        let places = (descriptors / DESCRIPTORS_SHARE).clamp(1, CONNECTIONS_MAX);
+        Self {
+            handler,
             places: usize::try_from(places).unwrap_or(1),
             base: BasePath::default(),
+            intake: IntakeStatus::default(),
+            counters: Arc::default(),
         }
-    }
-
-    /// Answers for status pages that have a host name of their own.
-    #[must_use]
-    pub fn with_status_pages(self, pages: PublicPages) -> Self {
-        let status_pages = Some(pages);
-        Self {
-            status_pages,
-            ..self
-        }
-    }
-
-    /// Answers at all paths below this one too.
-    #[must_use]
-    pub fn below(self, base: BasePath) -> Self {
-        Self { base, ..self }
     }
 }
 
@@ -148,9 +140,7 @@ where
             break;
         };
         let connection = Connection {
-            pages: server.pages.clone(),
-            pings: server.pings.clone(),
-            status_pages: server.status_pages.clone(),
+            handler: Arc::clone(&server.handler),
             places: limit.places().clone(),
             leave: Arc::default(),
             base: server.base.clone(),
@@ -219,13 +209,9 @@ fn is_late(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     known.is_some_and(hyper::Error::is_timeout)
 }
 
-type Answer = Response<TrackedBody<Either<Full<Bytes>, Body>>>;
-
 /// What one connection reaches.
 struct Connection {
-    pages: Router,
-    pings: Option<Pings>,
-    status_pages: Option<PublicPages>,
+    handler: Arc<dyn Handler>,
     places: Places,
     /// Whether the connection is to end after what is under way.
     leave: Arc<Notify>,
@@ -237,78 +223,37 @@ struct Connection {
 }
 
 impl hyper::service::Service<Request<Incoming>> for Connection {
-    type Response = Answer;
+    type Response = Response<TrackedBody<Body>>;
     type Error = Infallible;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
 
-    fn call(&self, mut request: Request<Incoming>) -> Self::Future {
+    fn call(&self, request: Request<Incoming>) -> Self::Future {
         self.activity.step();
-        let activity = self.activity.clone();
-        let own_host = self.status_pages.as_ref();
-        if let Some(page) = own_host.and_then(|pages| pages.at_own_host(&request)) {
-            let finish = self.finish(true, request.version());
-            return Box::pin(std::future::ready(Ok(finish(page))));
-        }
-        if let Some(uri) = without_base(request.uri(), &self.base) {
-            *request.uri_mut() = uri;
-        }
-        if let Some(pings) = &self.pings
-            && Pings::take(request.uri().path())
-        {
-            let (pings, peer) = (pings.clone(), self.peer);
-            let under_way = self.under_way.begin();
-            return Box::pin(async move {
-                let answer = pings.answer(request, peer, under_way.ended()).await;
-                drop(under_way);
-                Ok(answer.map(|text| TrackedBody::new(Either::Left(text), activity)))
-            });
-        }
-        request
-            .extensions_mut()
-            .insert(ConnectInfo(Peer(self.peer)));
-        let late = self.counters.late_bodies.clone();
-        let request = request.map(|body| BodyDeadline::new(body, late));
-        let is_public = request.uri().path().starts_with(status::BELOW);
-        let finish = self.finish(is_public, request.version());
-        Box::pin(self.pages.clone().oneshot(request).map_ok(finish))
-    }
-}
-
-impl Connection {
-    /// What becomes of a page before it is sent. While places are scarce a reader of public pages gives theirs
-    /// back after the answer: jobs that ping need one.
-    fn finish(
-        &self,
-        is_public: bool,
-        version: Version,
-    ) -> impl FnOnce(Response<Body>) -> Answer + Send + use<> {
-        let activity = self.activity.clone();
-        let leave = (is_public && self.places.are_scarce()).then(|| Arc::clone(&self.leave));
-        move |mut page| {
-            match leave {
+        let (activity, version) = (self.activity.clone(), request.version());
+        let is_ping = Pings::take(self.base.inside(request.uri().path()));
+        let request = request.map(|body| match is_ping {
+            true => Body::new(body),
+            false => Body::new(BodyDeadline::new(body, self.counters.late_bodies.clone())),
+        });
+        let client = Client {
+            address: self.peer,
+            ping: is_ping.then(|| self.under_way.begin()),
+        };
+        let leave = self.places.are_scarce().then(|| Arc::clone(&self.leave));
+        let answer = self.handler.answer(request, client);
+        Box::pin(async move {
+            let mut answer = answer.await;
+            match leave.filter(|_| answer.extensions().get::<GivesWay>().is_some()) {
                 Some(leave) if version == Version::HTTP_2 => leave.notify_one(),
                 Some(_) => {
                     let close = HeaderValue::from_static("close");
-                    page.headers_mut().insert(CONNECTION, close);
+                    answer.headers_mut().insert(CONNECTION, close);
                 }
                 None => {}
             }
-            page.map(|body| TrackedBody::new(Either::Right(body), activity))
-        }
+            Ok(answer.map(|body| TrackedBody::new(body, activity)))
+        })
     }
-}
-
-/// What a request asks for without the path of the public URL; `None` where it has none.
-fn without_base(uri: &Uri, base: &BasePath) -> Option<Uri> {
-    let inside = base.inside(uri.path());
-    if inside.len() == uri.path().len() {
-        return None;
-    }
-    let query = uri.query().map(|query| format!("?{query}"));
-    let text = format!("{inside}{}", query.unwrap_or_default());
-    let mut parts = uri.clone().into_parts();
-    parts.path_and_query = text.parse().ok();
-    Uri::from_parts(parts).ok()
 }
 
 fn builder() -> Builder<TokioExecutor> {

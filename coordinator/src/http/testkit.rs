@@ -13,7 +13,7 @@ use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use crate::engine::{self, Actor, Handle, NoopNotifier};
-use crate::http::{Hosts, HttpServer, Pings, PublicPages, serve, status};
+use crate::http::{Hosts, HttpServer, Pings, PublicPages, Routes, serve, status};
 use crate::metrics::Metrics;
 use crate::secret::SecretKey;
 use crate::store::memory;
@@ -91,11 +91,16 @@ impl Scene {
             Arc::new(hosts),
             tasks.stop_token(),
         );
+        let routes = Routes {
+            pages: status::router(pages.clone()),
+            pings: Some(pings),
+            status_pages: Some(pages),
+            base: Default::default(),
+        };
         let server = HttpServer {
             places: PLACES,
-            ..HttpServer::new(status::router(pages.clone()), Some(pings), 256)
+            ..HttpServer::of_routes(routes, 256)
         };
-        let server = server.with_status_pages(pages);
         let serve = serve(listener, server, tasks.stop_token());
         tasks.spawn("HTTP server", Policy::Critical, serve);
         Self {

@@ -8,6 +8,8 @@ use prometheus_client::registry::Registry;
 
 /// See the module.
 pub struct HttpMetrics {
+    /// Requests and calls that no leader answered.
+    pub without_leader: Counter,
     /// Connections that have a place.
     pub connections: Gauge,
     /// How often the last place was taken: who connects then waits.
@@ -34,6 +36,7 @@ impl Default for HttpMetrics {
         let by_reason = Family::<EndLabel, Counter>::default();
         let of = |reason| by_reason.get_or_create(&EndLabel { reason }).clone();
         Self {
+            without_leader: Counter::default(),
             connections: Gauge::default(),
             full: Counter::default(),
             late: of("head"),
@@ -47,6 +50,11 @@ impl Default for HttpMetrics {
 
 impl HttpMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "requests_without_leader",
+            "Requests that no leader answered",
+            self.without_leader.clone(),
+        );
         registry.register(
             "http_connections",
             "Connections at the HTTP door",

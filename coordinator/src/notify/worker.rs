@@ -6,7 +6,9 @@
 //! full, are read from the store instead; none is lost.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -28,6 +30,7 @@ use super::mailbox::{Event, Mailbox, Waiting};
 use super::outbox::Outbox;
 use super::record::{records, subject};
 use crate::metrics::{ChannelLabel, Metrics, NotificationLabels};
+use crate::store::postgres::Lease;
 use crate::store::{DeliveryRecord, StateStore};
 
 /// Longest sleep, so that a wall clock that was set does not hold a row back for long.
@@ -82,6 +85,7 @@ pub struct Worker {
     attempts: JoinSet<Finished>,
     /// Which row each attempt is of.
     rows: HashMap<Id, u64>,
+    lease: Option<Arc<Lease>>,
 }
 
 /// What attempts need.
@@ -115,7 +119,13 @@ impl Worker {
             }),
             attempts: JoinSet::new(),
             rows: HashMap::new(),
+            lease: None,
         }
+    }
+
+    /// Sends only while this lease holds: after it, another coordinator sends the same rows.
+    pub(crate) fn under(self, lease: Option<Arc<Lease>>) -> Self {
+        Self { lease, ..self }
     }
 
     /// Takes up what the store holds and works until `stop`.
@@ -237,9 +247,13 @@ impl Worker {
         for row in effects.attempts {
             let id = row.id;
             let shared = Arc::clone(&self.shared);
-            let task = self
-                .attempts
-                .spawn(async move { attempt(&shared, row).await });
+            let lease = self.lease.clone();
+            let mut attempt = Box::pin(async move { attempt(&shared, row).await });
+            // Asked before each step of an attempt: the process may have stood still since the last.
+            let task = self.attempts.spawn(poll_fn(move |context| match &lease {
+                Some(lease) if !lease.holds() => Poll::Pending,
+                _ => attempt.as_mut().poll(context),
+            }));
             self.rows.insert(task.id(), id);
         }
         for row in effects.steps {

@@ -12,8 +12,9 @@ use vigilmon_runtime::telemetry::{self, Format};
 
 use super::parse;
 use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
-use super::{Logging, Options};
+use super::{Flags, Logging, Options};
 use crate::smtp::{Authorities, Hello, Smtp};
+use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
 
 /// Most shard owners: as many as there are shards.
@@ -49,12 +50,19 @@ pub(super) fn check(
     let grpc_certificate = certificate("grpc", grpc_files, &mut file, &mut problems);
     let reflection = file.truth("grpc.reflection").map(|given| given.value);
     let smtp = smtp(daemon, &mut file, &mut problems);
+    let store = store(flags, &mut file).map_err(|found| problems.extend(found));
+    let keys = file.path_under("--keys", &flags.keys, "keys_dir");
+    let advertise = file.text_under("--advertise", &flags.advertise, "grpc.advertise");
+    let advertise = advertise.map(|given| parse::host_and_port(&given, &mut problems));
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
     problems.extend(file.finish());
     let options = Options {
         data: data.map_or_else(|| PathBuf::from(DATA_DEFAULT), |given| given.value),
+        store: store.unwrap_or_default(),
+        keys: keys.map(|given| given.value),
+        advertise,
         http,
         grpc,
         grpc_names,
@@ -192,29 +200,14 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     let from = file.text_under("--smtp-from", &flags.smtp_from, "smtp.from");
     let hello = file.text_under("--smtp-hello", &flags.smtp_hello, "smtp.hello");
     let authorities = file.path_under("--smtp-ca-file", &flags.smtp_ca_file, "smtp.ca_file");
-    let in_file = (file.text("smtp.url"), file.path("smtp.url_file"));
-    let url = flags
-        .smtp_url
-        .clone()
-        .map(|url| Given::flag("--smtp-url", url));
-    let by_flag = daemon
-        .smtp_url_file
-        .clone()
-        .map(|path| Given::flag("--smtp-url-file", path));
-    // A flag of either sort goes over the file's setting of either sort.
-    let (url, url_file) = match (url, by_flag) {
-        (None, None) => in_file,
-        given => given,
-    };
-    if let (Some(url), Some(path)) = (&url, &url_file) {
-        let message = format!("is given beside {}", path.place);
-        problems.add(url.place.as_str(), message, "give one of the two");
-        return None;
-    }
-    let url = match (url, url_file) {
-        (Some(url), _) => url,
-        (None, Some(path)) => read_url(path, problems)?,
-        (None, None) => {
+    let given = ("--smtp-url", &flags.smtp_url, &daemon.smtp_url_file);
+    let url = match secret_url("smtp", "mail relay", given, file) {
+        Ok(Some(url)) => url,
+        Err(found) => {
+            problems.extend(found);
+            return None;
+        }
+        Ok(None) => {
             let from = from.map(|from| (from.place, "is a sender without a mail relay"));
             let hello = hello.map(|hello| (hello.place, "is a name for no mail relay"));
             let authorities = authorities.map(|file| (file.place, "is trusted for no mail relay"));
@@ -274,22 +267,62 @@ fn relay_authorities(given: Given<PathBuf>, problems: &mut Problems) -> Option<A
     }
 }
 
-fn read_url(path: Given<PathBuf>, problems: &mut Problems) -> Option<Given<String>> {
-    match files::value(&path.value) {
-        Ok(value) => Some(Given {
-            value,
-            place: path.place,
-        }),
-        Err(error) => {
-            let message = format!("cannot read {}: {error}", path.value.display());
-            problems.add(
-                path.place,
-                message,
-                "give a file that holds the mail relay's URL",
-            );
-            None
-        }
+fn store(flags: &Flags, file: &mut Settings) -> Result<Option<DatabaseUrl>, Problems> {
+    let url = secret_url(
+        "store",
+        "database",
+        ("--store", &flags.store, &flags.store_file),
+        file,
+    )?;
+    url.map(|url| DatabaseUrl::parse(&url.value, &url.place))
+        .transpose()
+}
+
+/// A URL that may hold a password: `url` or `url_file` of a section, or a flag or that flag with `-file`.
+fn secret_url(
+    section: &str,
+    of: &str,
+    (flag, url, url_file): (&str, &Option<String>, &Option<PathBuf>),
+    file: &mut Settings,
+) -> Result<Option<Given<String>>, Problems> {
+    let in_file = (
+        file.text(&format!("{section}.url")),
+        file.path(&format!("{section}.url_file")),
+    );
+    let url = url.clone().map(|url| Given::flag(flag, url));
+    let url_file = url_file
+        .clone()
+        .map(|path| Given::flag(&format!("{flag}-file"), path));
+    // A flag of either sort goes over the file's setting of either sort.
+    let given = match (url, url_file) {
+        (None, None) => in_file,
+        given => given,
+    };
+    let mut problems = Problems::none();
+    match given {
+        (url, None) => return Ok(url),
+        (Some(url), Some(path)) => problems.add(
+            url.place,
+            format!("is given beside {}", path.place),
+            "give one of the two",
+        ),
+        (None, Some(Given { value: path, place })) => match files::value(&path) {
+            Ok(value) => return Ok(Some(Given { value, place })),
+            Err(error) => {
+                let message = match path.to_string_lossy() {
+                    // It would show the password.
+                    text if text.contains("://") => "is a URL, not a file".to_owned(),
+                    text => format!("cannot read {text}: {error}"),
+                };
+                problems.add(
+                    place,
+                    message,
+                    format!("give a file that holds the {of}'s URL"),
+                );
+            }
+        },
     }
+    Err(problems)
 }
 
 fn on_damage(file: &mut Settings, problems: &mut Problems) {

@@ -18,6 +18,29 @@ pub(super) fn address(given: &Given<String>, problems: &mut Problems) -> SocketA
     })
 }
 
+/// Where others connect; `https://` may stand before it, as in the settings of agents.
+pub(super) fn host_and_port(given: &Given<String>, problems: &mut Problems) -> String {
+    let text = given
+        .value
+        .trim()
+        .trim_start_matches("https://")
+        .trim_end_matches('/');
+    let (host, port) = text.rsplit_once(':').unwrap_or_default();
+    let is_host = url::Host::parse(host).is_ok() && !["0.0.0.0", "[::]"].contains(&host);
+    if !is_host || !matches!(port.parse::<u16>(), Ok(1..)) {
+        let message = format!(
+            "`{}` is not an address that others can connect to",
+            given.value
+        );
+        problems.add(
+            given.place.as_str(),
+            message,
+            "write a host and a port, such as 10.0.0.5:8441",
+        );
+    }
+    text.to_owned()
+}
+
 /// Region ids; each once.
 pub(super) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<Region> {
     let mut regions: Vec<Region> = Vec::new();

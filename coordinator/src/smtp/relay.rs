@@ -120,6 +120,14 @@ impl Smtp {
         (&self.relay.host, self.relay.port)
     }
 
+    /// Relay and sender, without the password.
+    pub(crate) fn summary(&self) -> String {
+        format!(
+            "{}:{} as {}",
+            self.relay.host, self.relay.port, self.from.email
+        )
+    }
+
     pub(super) fn user(&self) -> Option<(&str, &Secret)> {
         let (user, password) = self.relay.user.as_ref()?;
         Some((user, password))

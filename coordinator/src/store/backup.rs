@@ -71,7 +71,7 @@ pub enum RestoreError {
         cause: StoreError,
     },
     /// The folder is not empty.
-    #[error("the folder {} is not empty: it holds `{found}`; restore into an empty or a new folder", .folder.display())]
+    #[error("the folder {} is not empty: it holds `{found}`; choose an empty or a new folder", .folder.display())]
     NotEmpty {
         /// The folder.
         folder: PathBuf,
@@ -236,7 +236,7 @@ impl Backup {
     }
 }
 
-fn is_empty(folder: &Path) -> Result<(), RestoreError> {
+pub(crate) fn is_empty(folder: &Path) -> Result<(), RestoreError> {
     // What does not exist yet is empty; what cannot be read is refused when it is opened.
     let Ok(mut entries) = fs::read_dir(folder) else {
         return Ok(());
@@ -253,7 +253,7 @@ fn is_empty(folder: &Path) -> Result<(), RestoreError> {
     }
 }
 
-fn write_key(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+pub(crate) fn write_key(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     use std::io::Write as _;
     use std::os::unix::fs::OpenOptionsExt as _;
     let mut options = fs::OpenOptions::new();

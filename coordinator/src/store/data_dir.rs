@@ -9,12 +9,17 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use super::postgres::DatabaseUrl;
+use crate::keys;
+
 /// The mark of our folders: which layout they have.
 const MARK: &str = "vigilmon.format";
 /// The layout that this version writes.
 const FORMAT: &str = "1";
 /// Locked while a process has the folder.
 const LOCK: &str = "lock";
+/// Says that the data is in PostgreSQL, and where: stores in the folder are out of date.
+const IN_DATABASE: &str = "in-postgresql";
 /// What may lie in an empty folder: file systems make it.
 pub(super) const LOST_AND_FOUND: &str = "lost+found";
 
@@ -58,6 +63,12 @@ pub enum DataDirError {
         /// The folder.
         folder: PathBuf,
     },
+    /// Its data is in PostgreSQL.
+    #[error("the data of {} is in {database} now; start with --store, or bring it back with `vigilmon-coordinator copy`. To go on with what the folder itself holds, remove its file {IN_DATABASE}", .folder.display())]
+    InDatabase { folder: PathBuf, database: String },
+    /// It has stores of its own beside `--store`.
+    #[error("the data folder {at} has a store of its own, which --store would leave behind; move it with `vigilmon-coordinator copy --from {at} --to URL`, or choose another folder with --data", at = .folder.display())]
+    NotCopied { folder: PathBuf },
     /// Another version wrote it.
     #[error("the data folder {} has layout {found}, this version knows {FORMAT}; run the version that wrote it, or a newer one", .folder.display())]
     OtherFormat {
@@ -108,6 +119,54 @@ impl DataDir {
         &self.path
     }
 
+    /// Whether a folder has embedded stores. Nothing is made or locked.
+    #[must_use]
+    pub fn has_stores(path: &Path) -> bool {
+        path.join(MARK).exists() && path.join("state").exists()
+    }
+
+    /// Passes unless the data has moved to PostgreSQL.
+    pub fn check_embedded(&self) -> Result<(), DataDirError> {
+        match fs::read_to_string(self.path.join(IN_DATABASE)) {
+            Ok(database) => Err(DataDirError::InDatabase {
+                folder: self.path.clone(),
+                database: database.trim().to_owned(),
+            }),
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Passes unless it has stores that were not copied to PostgreSQL.
+    pub fn check_copied(&self) -> Result<(), DataDirError> {
+        if Self::has_stores(&self.path) && self.check_embedded().is_ok() {
+            return Err(DataDirError::NotCopied {
+                folder: self.path.clone(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Notes that the data is in this database, so that a start without `--store` is refused.
+    pub fn mark_in_database(&self, database: &DatabaseUrl) -> Result<(), DataDirError> {
+        let write = || {
+            fs::write(self.path.join(IN_DATABASE), format!("{database}\n"))?;
+            File::open(&self.path)?.sync_all()
+        };
+        write().map_err(|source| DataDirError::Unusable {
+            folder: self.path.clone(),
+            source,
+        })
+    }
+
+    /// Takes that note away.
+    pub fn mark_embedded(&self) -> Result<(), DataDirError> {
+        let removed = fs::remove_file(self.path.join(IN_DATABASE));
+        removed.map_err(|source| DataDirError::Unusable {
+            folder: self.path.clone(),
+            source,
+        })
+    }
+
     pub(super) fn state(&self) -> PathBuf {
         self.path.join("state")
     }
@@ -132,7 +191,11 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
     for entry in fs::read_dir(path).map_err(&unusable)? {
         let name = entry.map_err(&unusable)?.file_name();
         // The lock alone is left where a start was interrupted, or another one is on its way.
-        if name != LOST_AND_FOUND && name != LOCK && name != ".gitignore" {
+        // A further coordinator is given the keys before its first start.
+        let mut allowed = [LOST_AND_FOUND, LOCK, ".gitignore"]
+            .into_iter()
+            .chain(keys::FILES);
+        if !allowed.any(|allowed| name == allowed) {
             return Err(DataDirError::Foreign {
                 folder: path.to_owned(),
                 found: name.to_string_lossy().into_owned(),

@@ -17,6 +17,9 @@ pub enum StoreError {
         /// What happened.
         cause: String,
     },
+    /// PostgreSQL failed, or another coordinator leads; the store takes no more in this term.
+    #[error("{0}")]
+    Database(String),
     /// A record is none that this version can read.
     #[error("the {store} store holds a {record} that this version cannot read: {cause}")]
     Unreadable {

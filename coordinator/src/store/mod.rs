@@ -34,6 +34,7 @@ use vigilmon_common::uptime::Mark;
 
 pub mod backup;
 mod change;
+pub mod copy;
 mod data_dir;
 mod disk_history;
 mod disk_state;
@@ -43,6 +44,7 @@ mod history;
 pub mod memory;
 mod open;
 mod owner;
+pub mod postgres;
 mod record;
 mod sled_state;
 mod tables;
@@ -65,6 +67,10 @@ pub use record::{Plain, Seal, SealError};
 
 /// The name of [`DiskState`] in the first release.
 pub type SledState = DiskState;
+
+/// The format of stored records. It grows with each change of their messages: a coordinator that does
+/// not know the format of a database never leads, since it would drop the fields that it does not know.
+pub const FORMAT: u32 = 2;
 
 /// A key of the state and its value, as engines keep them.
 pub type Entry = (Vec<u8>, Vec<u8>);

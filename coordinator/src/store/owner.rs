@@ -71,7 +71,8 @@ pub(super) struct Owner<E: Engine> {
 #[derive(Clone)]
 pub(super) struct Failure {
     store: &'static str,
-    folder: String,
+    /// `None`: in PostgreSQL.
+    folder: Option<String>,
     health: Arc<Health>,
 }
 
@@ -79,7 +80,15 @@ impl Failure {
     pub(super) fn of(store: &'static str, folder: &Path) -> Self {
         Self {
             store,
-            folder: folder.display().to_string(),
+            folder: Some(folder.display().to_string()),
+            health: Arc::default(),
+        }
+    }
+
+    pub(super) fn in_database(store: &'static str) -> Self {
+        Self {
+            store,
+            folder: None,
             health: Arc::default(),
         }
     }
@@ -90,13 +99,17 @@ impl Failure {
 
     /// Notes a failure; answers with the first one.
     pub(super) fn note(&self, cause: impl fmt::Display) -> StoreError {
+        let Some(folder) = &self.folder else {
+            // The end of the term is logged, with this as its reason.
+            return self.health.fail(StoreError::Database(cause.to_string()));
+        };
         let error = StoreError::Failed {
             store: self.store,
-            folder: self.folder.clone(),
+            folder: folder.clone(),
             cause: cause.to_string(),
         };
         if self.health.failure().is_none() {
-            tracing::error!(store = self.store, folder = %self.folder, %cause,
+            tracing::error!(store = self.store, %folder, %cause,
                 "store failed");
         }
         self.health.fail(error)

@@ -83,6 +83,11 @@ pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, boo
     Ok((state, has_large_values))
 }
 
+/// All records of a closed store.
+pub(super) fn entries(folder: &Path) -> Result<Vec<Entry>, Cause> {
+    Sled::open(folder)?.entries()
+}
+
 impl Tree for Sled {
     fn commit(&mut self, writes: Vec<Write>, _: CommitNo) -> Result<(), Cause> {
         self.write(writes)

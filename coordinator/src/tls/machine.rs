@@ -32,6 +32,13 @@ pub fn server_names(listen: SocketAddr, public_url: &Url, given: &[String]) -> V
     chosen.names
 }
 
+pub(crate) fn host_name() -> String {
+    host_names()
+        .into_iter()
+        .next()
+        .unwrap_or_else(|| super::OWN_NAME.to_owned())
+}
+
 fn addresses() -> Vec<IpAddr> {
     match if_addrs::get_if_addrs() {
         Ok(interfaces) => interfaces.iter().map(if_addrs::Interface::ip).collect(),

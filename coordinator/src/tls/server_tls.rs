@@ -18,7 +18,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use vigilmon_runtime::tls::{self, InvalidPem};
 
 /// The name by which this machine calls itself: there the coordinator shows its own certificate.
-const OWN_NAME: &str = "localhost";
+pub(crate) const OWN_NAME: &str = "localhost";
 
 /// A certificate with its chain and its key, which fit each other.
 #[derive(Clone, Debug)]
@@ -94,6 +94,10 @@ impl Certificate {
             key: key.to_owned(),
             error,
         })
+    }
+
+    pub(crate) fn certified(&self) -> Arc<CertifiedKey> {
+        Arc::clone(&self.0)
     }
 
     pub(super) fn is_for(&self, name: &str) -> bool {

@@ -13,7 +13,19 @@ const APART: Duration = Duration::from_millis(1500);
 const HOOK: &str = "hook";
 
 pub(crate) fn print() {
-    let up = Up::start(&Options::new());
+    let [first, confirming] = measure(&Options::new());
+    println!("\nalerts, {TARGETS} monitors at 30 s, three regions:");
+    line("first failing answer to webhook", first, "");
+    line(
+        "confirming answer to webhook",
+        confirming,
+        "   (target p99 < 250 ms)",
+    );
+}
+
+/// For each monitor the time to its webhook: from the first failing answer, and from the confirming one.
+pub(crate) fn measure(options: &Options) -> [Vec<Duration>; 2] {
+    let up = Up::start(options);
     let cli = up.cli();
     let receiver = Receiver::start();
     let hook = receiver.url(HOOK);
@@ -57,13 +69,7 @@ pub(crate) fn print() {
         first.push(alert.at.duration_since(failing[0]));
         confirming.push(alert.at.saturating_duration_since(failing[1]));
     }
-    println!("\nalerts, {TARGETS} monitors at 30 s, three regions:");
-    line("first failing answer to webhook", first, "");
-    line(
-        "confirming answer to webhook",
-        confirming,
-        "   (target p99 < 250 ms)",
-    );
+    [first, confirming]
 }
 
 fn alert(receiver: &Receiver, monitor: &str) -> Delivery {

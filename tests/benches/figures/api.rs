@@ -14,7 +14,7 @@ const CALLS: usize = 32;
 
 /// A connection, verified by the authority that the coordinator made.
 pub(crate) async fn connect(up: &Up) -> Channel {
-    let authority = fs::read(up.data().join("ca.pem")).expect("up writes it");
+    let authority = fs::read(up.authority()).expect("up writes it");
     let tls = ClientTlsConfig::new()
         .ca_certificate(Certificate::from_pem(authority))
         .domain_name("localhost");
@@ -25,8 +25,7 @@ pub(crate) async fn connect(up: &Up) -> Channel {
 
 /// The token of the coordinator's context file.
 pub(crate) fn token(up: &Up) -> String {
-    let context = fs::read_to_string(up.data().join("context.toml")).expect("up writes it");
-    let context: toml::Table = context.parse().expect("it is TOML");
+    let context = up.context();
     let token = context["token"].as_str().expect("it has a token");
     token.to_owned()
 }

@@ -8,7 +8,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 
 /// How many monitors.
-const MONITORS: usize = 10_000;
+pub(crate) const MONITORS: usize = 10_000;
 
 pub(crate) fn print() {
     let target = Target::start();
@@ -37,7 +37,7 @@ pub(crate) fn print() {
     timed("export:", &["export"], "");
 }
 
-fn monitors(url: &str) -> String {
+pub(crate) fn monitors(url: &str) -> String {
     let mut text = "monitors:\n".to_owned();
     for n in 0..MONITORS {
         let _ = write!(

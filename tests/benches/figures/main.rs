@@ -8,6 +8,7 @@ mod api;
 mod apply;
 mod burst;
 mod checks;
+mod cluster;
 mod first;
 mod heartbeats;
 mod pages;
@@ -25,7 +26,7 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 9] = [
+    let figures: [(&str, fn()); 10] = [
         ("first", first::print),
         ("alerts", alerts::print),
         ("checks", checks::print),
@@ -34,6 +35,7 @@ fn main() {
         ("heartbeats", heartbeats::print),
         ("uptime", uptime::print),
         ("status", status_page::print),
+        ("cluster", cluster::print),
         ("system", system::print),
     ];
     for (name, print) in figures {

@@ -37,20 +37,11 @@ const TICK: Duration = Duration::from_millis(2);
 
 pub(crate) fn print() {
     let mut up = Up::start(&Options::new());
-    let token = up
-        .cli()
-        .json(&["agent", "token", "add", "--region", REGION]);
-    let token = token["token"]
-        .as_str()
-        .expect("the token is printed once")
-        .to_owned();
     let coordinator = up.process().id();
     println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH}):");
     let mut taken_in = 0.0;
     wait_for(async {
-        let channel = api::connect(&up).await;
-        add_monitors(&up, channel.clone()).await;
-        let mut agent = Agent::join(channel, &token).await;
+        let mut agent = Agent::of(&up).await;
         for (pace, seconds, target) in PACES {
             let before = cpu(coordinator);
             let start = Instant::now();
@@ -90,7 +81,7 @@ async fn add_monitors(up: &Up, channel: Channel) {
 }
 
 /// The played agent.
-struct Agent {
+pub(crate) struct Agent {
     say: mpsc::Sender<v1::AgentMessage>,
     hear: tonic::Streaming<v1::CoordinatorMessage>,
     monitors: Vec<(Bytes, u64)>,
@@ -101,6 +92,14 @@ struct Agent {
 }
 
 impl Agent {
+    /// Adds monitors to a coordinator, and joins it as their agent.
+    pub(crate) async fn of(up: &Up) -> Self {
+        let token = up.cli().ok(&["agent", "token", "add", "--region", REGION]);
+        let channel = api::connect(up).await;
+        add_monitors(up, channel.clone()).await;
+        Self::join(channel, token.trim()).await
+    }
+
     /// Connects and takes its assignment.
     async fn join(channel: Channel, token: &str) -> Self {
         let (say, said) = mpsc::channel(1024);
@@ -198,7 +197,7 @@ impl Agent {
     }
 
     /// Sends at a pace for a while and waits until all is acknowledged; how many results that were.
-    async fn run(&mut self, pace: u64, span: Duration) -> u64 {
+    pub(crate) async fn run(&mut self, pace: u64, span: Duration) -> u64 {
         let (start, first) = (Instant::now(), self.sent);
         let mut tick = tokio::time::interval(TICK);
         let mut due = VecDeque::new();

@@ -15,14 +15,29 @@ pub(crate) fn cpu_of_thread() -> f64 {
     spent("/proc/thread-self/stat")
 }
 
+/// Seconds of CPU that a process and its children have used, those that have ended too.
+pub(crate) fn cpu_with_children(process: u32) -> f64 {
+    let all = fs::read_dir("/proc").expect("the system has it").flatten();
+    let all = all.filter_map(|one| fs::read_to_string(one.path().join("stat")).ok());
+    let all = all.filter(|stat| stat.contains(") "));
+    let family = all.filter(|stat| {
+        stat.starts_with(&format!("{process} ")) || sum(stat, 1..2) == f64::from(process)
+    });
+    family.map(|stat| sum(&stat, 11..15)).sum::<f64>() / TICKS_PER_SECOND
+}
+
 fn spent(stat: &str) -> f64 {
-    let stat = fs::read_to_string(stat).expect("it runs");
+    sum(&fs::read_to_string(stat).expect("it runs"), 11..13) / TICKS_PER_SECOND
+}
+
+/// Adds up fields of a `stat` file, counted from the one behind the name.
+fn sum(stat: &str, wanted: std::ops::Range<usize>) -> f64 {
     let (_, fields) = stat.rsplit_once(") ").expect("its name is in parentheses");
     let ticks = |field: usize| {
         let text = fields.split(' ').nth(field).expect("the system writes it");
         text.parse::<f64>().expect("it is a number")
     };
-    (ticks(11) + ticks(12)) / TICKS_PER_SECOND
+    wanted.map(ticks).sum()
 }
 
 /// Memory that a process holds, in MB.

@@ -245,6 +245,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "region add sa-east",
         "region set sa-east --display-name South",
         "region list",
+        "coordinator list",
         "token add --role viewer --label wall",
         "token list",
         "token revoke wall",

@@ -8,6 +8,7 @@ mod backups;
 mod bursts;
 mod chat;
 mod client_certificates;
+mod cluster;
 mod commands;
 mod configuration;
 mod daemons;

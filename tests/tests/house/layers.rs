@@ -58,6 +58,7 @@ const CORE_NEVER: &[&str] = &[
 const PARTS: &[(&str, &[&str])] = &[
     ("grpc", &["app", "http", "notify"]),
     ("http", &["app", "grpc", "notify"]),
+    ("forward", &["app", "engine", "notify", "store"]),
     ("channels", &["app", "grpc", "http", "notify"]),
     ("notify", &["app", "engine", "grpc", "http"]),
     ("store", &["app", "engine", "grpc", "http", "notify"]),

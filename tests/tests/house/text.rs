@@ -82,13 +82,18 @@ fn every_fault_point_is_passed_by_a_test() {
     let suites = suites.map(|name| format!("tests/tests/e2e/{name}"));
     let suites = files::rust().filter(|file| suites.contains(&file.path));
     let suite: String = suites.map(|file| file.text).collect();
+    let take_over = files::rust().find(|file| file.path.ends_with("cluster/take_over.rs"));
+    let take_over = take_over.expect("it is there").text;
     let sources = files::rust().filter(|file| !file.path.starts_with("tests/"));
     let findings: Vec<String> = sources
         .flat_map(|file| named(&file.text, "fault::point(\""))
-        .filter(|point| !suite.contains(&format!(": \"{point}\" ")))
+        .filter(|point| {
+            !suite.contains(&format!(": \"{point}\" "))
+                || !take_over.contains(&format!(": \"{point}\","))
+        })
         .collect();
     none(
-        "restarts.rs and heartbeats/crashes.rs kill at every fault point:",
+        "restarts.rs and heartbeats/crashes.rs kill at every fault point, and so does cluster/take_over.rs:",
         &findings,
     );
 }

@@ -49,3 +49,15 @@ fn a_deadline_fires_a_second_after_it_was_found_and_is_judged_as_of_then() {
         assert_eq!(deadlines.due(read_by + secs(2)), None, "another deadline");
     }
 }
+
+#[test]
+fn beside_other_coordinators_a_deadline_fires_two_seconds_later() {
+    let mut deadlines = Deadlines::new();
+    deadlines.set_forwarded(true);
+    deadlines.set(id(1), Some(BEGIN));
+    assert_eq!(deadlines.due(BEGIN + MILLI), None);
+    assert_eq!(
+        deadlines.first(),
+        Some(BEGIN + MILLI + FIRES_AFTER + secs(2))
+    );
+}

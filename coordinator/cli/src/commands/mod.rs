@@ -12,6 +12,7 @@ mod audit;
 mod backup;
 mod channel;
 mod configuration;
+mod coordinator;
 mod demo;
 mod doctor;
 mod heartbeat;
@@ -58,6 +59,9 @@ pub(crate) enum Command {
     /// Regions that agents vote for
     #[command(subcommand)]
     Region(region::RegionCommand),
+    /// The coordinators that share the store
+    #[command(subcommand)]
+    Coordinator(coordinator::CoordinatorCommand),
     /// Tokens of this command line and of other callers
     #[command(subcommand)]
     Token(token::TokenCommand),
@@ -140,6 +144,7 @@ pub(crate) fn run(
             Command::Route(command) => route::run(command, &client, format).await,
             Command::StatusPage(command) => status_page::run(command, &client, format).await,
             Command::Agent(command) => agent::run(command, &client, format).await,
+            Command::Coordinator(command) => coordinator::run(command, &client, format).await,
             Command::Region(command) => region::run(command, &client, format).await,
             Command::Token(command) => token::run(command, &client, format).await,
             Command::Watch(args) => watch::run(args, &client, format).await,

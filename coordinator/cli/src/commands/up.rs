@@ -16,8 +16,8 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
-use vigilmon_coordinator::app::{App, Local};
-use vigilmon_coordinator::context::write_private;
+use vigilmon_coordinator::app::{App, Coordinator, Local};
+use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
 use vigilmon_coordinator::engine::{Actor, Handle};
 use vigilmon_coordinator::options::{Flags, Options};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
@@ -34,9 +34,6 @@ use crate::output;
 pub(super) mod daemons;
 mod demo;
 mod welcome;
-
-/// The tokens of the agents in this process, by region; within the data folder, 0600.
-const TOKENS_FILE: &str = "agents.toml";
 
 /// Run a coordinator and one agent for each region, all in this process
 #[derive(Args, Debug)]
@@ -142,7 +139,10 @@ async fn serve(
         waits_for: regions.iter().map(agent_of).collect(),
         demo,
     };
-    let app = App::start(options, local, SharedClock::clone(&clock)).await?;
+    let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
+    let Some(app) = coordinator.once_leading(&stop).await? else {
+        return Ok(None);
+    };
     let started = start_agents(&app, &regions, &addresses, &clock, &agents).await?;
     if let Some(demo) = &app.demo {
         let job = demo::prepare(demo).await?;
@@ -218,7 +218,7 @@ async fn tokens(
     regions: &[Region],
     engine: &Handle,
 ) -> anyhow::Result<BTreeMap<String, String>> {
-    let path = data.join(TOKENS_FILE);
+    let path = data.join(AGENTS_FILE);
     let kept: BTreeMap<String, String> = match fs::read_to_string(&path) {
         Ok(text) => toml::from_str(&text).with_context(|| {
             format!(

@@ -16,6 +16,7 @@ struct Inner {
     full: AtomicUsize,
     /// Whether one's was reached since this was last read.
     was_full: AtomicBool,
+    is_forwarded: AtomicBool,
 }
 
 impl IntakeStatus {
@@ -42,6 +43,15 @@ impl IntakeStatus {
     pub fn limit_reached(&self) -> LimitReached {
         self.0.full.fetch_add(1, Ordering::SeqCst);
         LimitReached(Arc::clone(&self.0))
+    }
+
+    /// Says whether pings may also come through other coordinators.
+    pub(crate) fn set_forwarded(&self, is_forwarded: bool) {
+        self.0.is_forwarded.store(is_forwarded, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_forwarded(&self) -> bool {
+        self.0.is_forwarded.load(Ordering::Relaxed)
     }
 
     /// How it was since this was last asked.

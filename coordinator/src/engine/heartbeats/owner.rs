@@ -321,6 +321,7 @@ impl Owner {
             Intake::Closed => return false,
         }
         let now = self.availability.last_open();
+        self.deadlines.set_forwarded(self.intake.is_forwarded());
         for _ in 0..FIRE_MAX {
             let Some(due) = self.deadlines.due(now) else {
                 return true;

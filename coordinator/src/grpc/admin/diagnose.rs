@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tonic::Status;
+use vigilmon_common::cluster::{Concern, Identity};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
@@ -11,7 +13,7 @@ use vigilmon_common::session::assignment::RejectWhy;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
-use super::Disk;
+use super::{Disk, Surroundings};
 use crate::engine::{AgentView, Configuration, Directory};
 use crate::grpc::{Api, error};
 
@@ -41,6 +43,7 @@ impl Api {
         }
         found.extend(alarms(&self.engine.configuration()));
         found.extend(mail(self.surroundings.mail().await));
+        found.extend(coordinators(&self.surroundings).await?);
         let stores = self.engine.stores();
         let sizes = (stores.state.size().await, stores.history.size().await);
         let (Ok(state), Ok(history)) = sizes else {
@@ -236,6 +239,78 @@ fn alarms(configuration: &Configuration) -> Vec<Finding> {
     let count = configuration.monitors.len() + configuration.heartbeats.len();
     let well = format!("{count} monitors and heartbeats, a channel hears of each");
     or_well("alarms", found, well)
+}
+
+async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>, Status> {
+    let all = surroundings.coordinators().await?;
+    let Some(leader) = all.iter().find(|one| one.leads) else {
+        return Ok(Vec::new());
+    };
+    let unreachable = join_all(all.iter().map(|one| surroundings.unreachable(one))).await;
+    let mut found = Vec::new();
+    for (one, unreachable) in all.iter().zip(unreachable) {
+        let Identity { name, address } = &one.member.identity;
+        let unreachable = unreachable.map(|error| {
+            (format!("cannot be reached: {error:#}"), "let its --grpc listen where the others reach it, and name that address with --advertise")
+        });
+        let concerns = one.concerns(&leader.member).into_iter().map(concern);
+        found.extend(
+            unreachable
+                .into_iter()
+                .chain(concerns)
+                .map(|(text, remedy)| {
+                    finding(
+                        "cluster",
+                        FindingLevel::Warn,
+                        format!("{name} ({address}) {text}"),
+                        remedy,
+                    )
+                }),
+        );
+    }
+    Ok(match all.len() {
+        1 => found,
+        count => or_well(
+            "cluster",
+            found,
+            format!("{count} coordinators, each can take over"),
+        ),
+    })
+}
+
+/// What to say of a coordinator, and the remedy.
+fn concern(concern: Concern<'_>) -> (String, &'static str) {
+    let seconds =
+        |span: Duration| vigilmon_common::duration::format(Duration::from_secs(span.as_secs()));
+    match concern {
+        Concern::Gone(span) => (
+            format!("is gone for {}", seconds(span)),
+            "start it, or look at its way to the database; after a day it is forgotten",
+        ),
+        Concern::Clock(span) => (
+            format!(
+                "has a clock that is over {} off the database's",
+                seconds(span)
+            ),
+            "set both clocks by NTP",
+        ),
+        Concern::TooOld => (
+            "does not know the stored format and never leads".to_owned(),
+            "upgrade it",
+        ),
+        Concern::Differs {
+            setting,
+            own,
+            leader,
+        } => {
+            let [own, leader] =
+                [own, leader].map(|value| if value.is_empty() { "none" } else { value });
+            (
+                format!("differs in {setting}: {own}, the leader has {leader}"),
+                "give all coordinators the same: what differs changes at a take-over",
+            )
+        }
+    }
 }
 
 fn mail(reached: Option<Result<(), String>>) -> Option<Finding> {

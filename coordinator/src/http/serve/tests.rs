@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
 
+use axum::extract::ConnectInfo;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::routing::{get, post};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -11,6 +12,8 @@ use tokio::time::sleep;
 use vigilmon_runtime::clock::by_timers;
 
 use super::*;
+use crate::http::Peer;
+use crate::http::routes::without_base;
 
 /// More than sockets keep on their way.
 const LARGE: usize = 64 << 20;

@@ -172,6 +172,12 @@ impl DiskHistory {
         Ok(CommitNo(commit.unwrap_or(0)))
     }
 
+    /// Numbers further groups above this one. A database that failed over may have lost groups that
+    /// the state then noted as applied.
+    pub(super) fn number_above(&self, applied: HistoryNo) {
+        self.last.fetch_max(applied.0, Ordering::AcqRel);
+    }
+
     /// How often something was made last.
     #[must_use]
     pub fn syncs(&self) -> u64 {

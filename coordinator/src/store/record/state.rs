@@ -95,7 +95,7 @@ fn of_monitor(table: Table, monitor: MonitorId) -> Vec<u8> {
     key(identity::shard(monitor), table, monitor.as_bytes())
 }
 
-fn number(value: u64) -> Vec<u8> {
+pub(in crate::store) fn number(value: u64) -> Vec<u8> {
     frame(&pb::Number { value })
 }
 
@@ -314,6 +314,11 @@ pub(in crate::store) fn pending(
 /// The commit number that a tree holds.
 pub(in crate::store) fn commit_key() -> Vec<u8> {
     fleet(Table::Mark, COMMIT)
+}
+
+/// Where a tree says up to which group results were applied.
+pub(in crate::store) fn applied_key() -> Vec<u8> {
+    fleet(Table::Mark, APPLIED)
 }
 
 /// A stored number.

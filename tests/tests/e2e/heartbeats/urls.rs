@@ -156,7 +156,7 @@ fn the_url_of_a_name_never_changes_hands_unsaid() {
 
 #[test]
 fn where_another_key_lies_beside_the_stores_it_is_said_and_pings_count_all_the_same() {
-    let mut ward = Ward::start();
+    let mut ward = Ward::start_with(|options, _| options.embedded());
     let url = ward.add("job", &["--every", "1h"]);
     let key = ward.cli.ok(&["heartbeat", "key"]);
     ward.up.stop();

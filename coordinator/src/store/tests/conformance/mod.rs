@@ -15,6 +15,12 @@ macro_rules! on_every_engine {
                 super::$name(&mut crate::store::tests::bed::Bed::memory().await).await;
             })*
         }
+        mod postgres {
+            $(#[tokio::test]
+            async fn $name() {
+                super::$name(&mut crate::store::tests::bed::Bed::postgres().await).await;
+            })*
+        }
         mod disk {
             $(#[tokio::test]
             async fn $name() {

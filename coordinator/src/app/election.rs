@@ -1,0 +1,402 @@
+//! A coordinator on PostgreSQL: it stands by, leads when the lease is free, and stands by again.
+//!
+//! ```text
+//! stand by ── lease free ─► take it, seize the claims ─► start as after a crash ─► work
+//!     ▲                                                                             │
+//!     └──────── end the engine ◄── another one leads · no database for 6 s ◄────────┘
+//! ```
+//!
+//! The process does not end for want of its database: exits in an outage end in a restart back-off.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use async_trait::async_trait;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use vigilmon_common::cluster::{Identity, Listed, Member, RENEW_EVERY, Step};
+use vigilmon_common::id::Epoch;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::random;
+
+use super::process::Process;
+use super::term::{STEP_TIMEOUT, Term};
+use crate::context;
+use crate::forward::{Link, Peers, Role};
+use crate::grpc::Coordinators;
+use crate::keys::{self, Keys};
+use crate::store::postgres::{
+    self, Cluster, DatabaseError, DatabaseUrl, Lease, Membership, Session, Status,
+};
+
+/// How often a standby reads the lease, and probes the leader.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The same while requests wait for a leader.
+const LOOK_EVERY_WAITING: Duration = Duration::from_millis(200);
+/// How long the database may take to hear that a term or the process is over.
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Runs until the process stops; an error is one that waiting does not mend.
+pub(super) async fn run(
+    process: Arc<Process>,
+    url: DatabaseUrl,
+    grpc: TcpListener,
+) -> anyhow::Result<()> {
+    let stop = process.servers.stop_token();
+    let Some(joined) = stop
+        .run_until_cancelled(Election::join(process, url, grpc))
+        .await
+    else {
+        return Ok(());
+    };
+    let mut election = joined?;
+    let ended = async {
+        while let Some(taken) = stop.run_until_cancelled(election.stand_by()).await {
+            Box::pin(election.lead(taken?)).await?;
+        }
+        Ok(())
+    };
+    let ended = ended.await;
+    election.leave().await;
+    ended
+}
+
+struct Election {
+    process: Arc<Process>,
+    url: DatabaseUrl,
+    membership: Arc<Membership>,
+    keys: Keys,
+    peers: Peers,
+    me: Member,
+    /// Since when it leads, or stands by.
+    since: Time,
+    has_led: bool,
+    following: Option<Following>,
+    /// The token of `context.toml` as the database has it.
+    token: Option<String>,
+}
+
+/// The leader of one term, watched by a task of its own: neither a database nor a leader that hangs delays
+/// the look at the other.
+struct Following {
+    term: i64,
+    link: Arc<Link>,
+    watch: JoinSet<()>,
+}
+
+impl Election {
+    /// Waits for the database, and makes keys only if it has none.
+    async fn join(
+        process: Arc<Process>,
+        url: DatabaseUrl,
+        grpc: TcpListener,
+    ) -> anyhow::Result<Self> {
+        let membership = Arc::new(Membership::new(url.clone(), Arc::clone(&process.clock)));
+        let folder = process.keys_folder();
+        let keys = match Keys::existing(folder)? {
+            Some(keys) => keys,
+            None => match prepare(&process, &url, &membership, &[]).await? {
+                (_, cluster) if cluster.keys.is_empty() => Keys::open(folder)?,
+                // Another coordinator may have made them in the same folder just now.
+                _ => Keys::existing(folder)?.ok_or_else(|| keys::not_of(&url, folder))?,
+            },
+        };
+        process.serve_grpc(grpc, &keys)?;
+        let (own, cluster) = prepare(&process, &url, &membership, &keys.fingerprint()).await?;
+        let election = Self {
+            peers: Peers::new(&keys)?,
+            me: process.member(own),
+            since: process.clock.now(),
+            has_led: false,
+            following: None,
+            token: None,
+            process,
+            url,
+            membership,
+            keys,
+        };
+        election.check(&cluster)?;
+        let Self {
+            process, url, me, ..
+        } = &election;
+        process.folder.mark_in_database(url)?;
+        process.dispatcher.set_identity(me.identity.clone());
+        tracing::info!(database = %url, address = me.identity.address, "database joined");
+        Ok(election)
+    }
+
+    /// Passes where this coordinator belongs to the database.
+    fn check(&self, cluster: &Cluster) -> anyhow::Result<()> {
+        let url = &self.url;
+        match cluster.status {
+            Status::Open => {}
+            Status::Copying => bail!(
+                "a copy into {url} has not ended; wait for `vigilmon-coordinator copy`, or run it again"
+            ),
+            Status::Moved => bail!(
+                "the data of {url} was copied into a data folder; start on that one, without --store. \
+                 To go on with the database instead, run: UPDATE vigilmon.leader SET status = 'open';"
+            ),
+        }
+        ensure!(
+            cluster.keys == self.keys.fingerprint(),
+            keys::not_of(url, &self.keys.folder)
+        );
+        Ok(())
+    }
+
+    /// Follows the leader until it has the lease itself.
+    async fn stand_by(&mut self) -> anyhow::Result<Arc<Lease>> {
+        let mut announce_at = Duration::ZERO;
+        loop {
+            match self.look(&mut announce_at).await {
+                Ok(Some(lease)) => return Ok(lease),
+                Ok(None) => {}
+                Err(error) => {
+                    let error: DatabaseError = error.downcast()?;
+                    // Without the database it keeps to the leader that it knows, while that answers.
+                    if !self.forwards() {
+                        self.stop_following().await;
+                        wait_because(&self.process, &error.to_string());
+                    }
+                }
+            }
+            sleep(if self.forwards() {
+                LOOK_EVERY
+            } else {
+                LOOK_EVERY_WAITING
+            })
+            .await;
+        }
+    }
+
+    async fn look(&mut self, announce_at: &mut Duration) -> anyhow::Result<Option<Arc<Lease>>> {
+        let cluster = self.membership.read().await?;
+        self.check(&cluster)?;
+        let now = self.process.clock.monotonic();
+        if now >= *announce_at {
+            self.membership.announce(&self.me, self.since).await?;
+            *announce_at = now + RENEW_EVERY;
+        }
+        if let Ok(token) = self.keys.secret.unseal_text(&cluster.context)
+            && self.token.as_ref() != Some(&token)
+        {
+            self.process.write_context(&self.keys, &token)?;
+            self.token = Some(token.to_string());
+        }
+        match cluster.lease.step(&self.me, self.has_led) {
+            // Not before there is a `context.toml`: who is ready serves its command line.
+            Step::Follow(_) if self.token.is_none() => {}
+            Step::Follow(leader) => self.follow(leader, &cluster).await,
+            Step::TooOld => {
+                self.stop_following().await;
+                let why = format!(
+                    "nobody leads, and this version never will: the database has format {}, it knows {}; upgrade it",
+                    cluster.lease.format, self.me.format
+                );
+                wait_because(&self.process, &why);
+            }
+            Step::Take => {
+                self.stop_following().await;
+                return Ok(self.membership.take(&self.me, &cluster).await?);
+            }
+        }
+        Ok(None)
+    }
+
+    fn forwards(&self) -> bool {
+        matches!(self.process.dispatcher.role(), Role::Standby(_))
+    }
+
+    async fn follow(&mut self, leader: Identity, cluster: &Cluster) {
+        let (term, format) = (cluster.lease.term, cluster.lease.format);
+        if self
+            .following
+            .as_ref()
+            .is_some_and(|former| former.term == term)
+        {
+            return;
+        }
+        self.stop_following().await;
+        if format > self.me.format {
+            tracing::warn!(
+                format,
+                known = self.me.format,
+                "this version does not know the stored format and never leads; upgrade it"
+            );
+        }
+        let link = Arc::new(Link::new(self.peers.clone(), leader));
+        let mut watch = JoinSet::new();
+        watch.spawn(watch_leader(Arc::clone(&self.process), Arc::clone(&link)));
+        self.following = Some(Following { term, link, watch });
+    }
+
+    async fn stop_following(&mut self) {
+        if let Some(mut former) = self.following.take() {
+            former.link.cut();
+            former.watch.shutdown().await;
+            self.process
+                .dispatcher
+                .set_waiting("a new leader is starting", self.process.clock.now());
+        }
+    }
+
+    /// One term. An error ends the process, unless it comes of the lease's end.
+    async fn lead(&mut self, lease: Arc<Lease>) -> anyhow::Result<()> {
+        (self.has_led, self.since) = (true, self.process.clock.now());
+        // A task of its own: a start computes for a while.
+        let mut renewing = JoinSet::new();
+        let (membership, kept) = (Arc::clone(&self.membership), Arc::clone(&lease));
+        renewing.spawn(async move { membership.keep(&kept).await });
+        let ended = self.run_term(&lease).await;
+        let was_lost = !lease.holds();
+        // Otherwise it runs out.
+        let _ = timeout(GOODBYE_TIMEOUT, self.membership.release(&lease)).await;
+        self.since = self.process.clock.now();
+        if !was_lost {
+            return ended;
+        }
+        let why = ended.map_or_else(
+            |error| format!("{error:#}"),
+            |()| DatabaseError::TermOver.to_string(),
+        );
+        tracing::warn!(term = lease.term, reason = why, "lead lost");
+        self.process.dispatcher.set_waiting(&why, self.since);
+        // The fault may be this coordinator's: the others get the first try.
+        sleep(LOOK_EVERY).await;
+        Ok(())
+    }
+
+    async fn run_term(&self, lease: &Arc<Lease>) -> anyhow::Result<()> {
+        let (process, keys) = (&self.process, &self.keys);
+        let session = self.membership.session(Arc::clone(lease)).await?;
+        let fresh = Epoch::new(self.since, random::bytes());
+        let stores =
+            postgres::open(Arc::clone(&session), fresh, Arc::new(keys.secret.clone())).await?;
+        let term = Term::new(Arc::clone(process), stores);
+        let work = async {
+            self.announce_leading().await;
+            let engine = term.start(keys, Some(Arc::clone(lease))).await?;
+            let token = context::token(process.folder.path(), &engine).await?;
+            session
+                .share_context(&keys.secret.seal(token.as_bytes()))
+                .await?;
+            process.write_context(keys, &token)?;
+            let members = Members {
+                session,
+                peers: self.peers.clone(),
+            };
+            term.serve(engine, keys, Arc::new(members)).await?;
+            tracing::info!(term = lease.term, "leading");
+            loop {
+                sleep(RENEW_EVERY).await;
+                self.announce_leading().await;
+            }
+        };
+        let worked: anyhow::Result<()> = tokio::select! {
+            failed = work => failed,
+            () = term.wait() => Ok(()),
+            () = lease.over() => Ok(()),
+        };
+        if !lease.holds() {
+            process
+                .dispatcher
+                .set_waiting(&DatabaseError::TermOver.to_string(), process.clock.now());
+        }
+        term.shut_down().await.and(worked)
+    }
+
+    /// Failures are those of the lease's connection, and are told by its renewal.
+    async fn announce_leading(&self) {
+        if self.membership.announce(&self.me, self.since).await.is_ok()
+            && let Ok(cluster) = self.membership.read().await
+        {
+            self.process.intake.set_forwarded(cluster.running > 1);
+        }
+    }
+
+    async fn leave(mut self) {
+        if self.following.is_some() {
+            // Requests under way get their answers; streams never end by themselves.
+            self.process.servers.shut_down(STEP_TIMEOUT / 2).await;
+            self.stop_following().await;
+        }
+        let _ = timeout(GOODBYE_TIMEOUT, self.membership.leave(&self.me.identity)).await;
+    }
+}
+
+/// Waits until the database answers, and offers it keys; the address from which it is reached, and how it stands.
+async fn prepare(
+    process: &Process,
+    url: &DatabaseUrl,
+    membership: &Membership,
+    keys: &[u8],
+) -> anyhow::Result<(IpAddr, Cluster)> {
+    loop {
+        let attempt = async {
+            let own = membership.prepare().await?;
+            membership.offer_keys(keys).await?;
+            Ok((own, membership.read().await?))
+        };
+        match attempt.await {
+            Err(error @ (DatabaseError::Unavailable(_) | DatabaseError::Timeout)) => {
+                wait_because(process, &error.to_string())
+            }
+            done => return done.with_context(|| url.to_string()),
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Requests are forwarded while the leader answers, and wait while it does not.
+async fn watch_leader(process: Arc<Process>, link: Arc<Link>) {
+    let (mut was_reached, leader) = (false, &link.leader.address);
+    loop {
+        let reached = link.check().await;
+        match &reached {
+            Ok(()) if was_reached => {}
+            Ok(()) => {
+                tracing::info!(leader, "standing by");
+                process
+                    .dispatcher
+                    .set_role(Role::Standby(Arc::clone(&link)));
+            }
+            Err(error) => wait_because(
+                &process,
+                &format!("the leader at {leader} does not serve: {error:#}"),
+            ),
+        }
+        was_reached = reached.is_ok();
+        sleep(if was_reached {
+            LOOK_EVERY
+        } else {
+            LOOK_EVERY_WAITING
+        })
+        .await;
+    }
+}
+
+fn wait_because(process: &Process, reason: &str) {
+    if process.dispatcher.set_waiting(reason, process.clock.now()) {
+        tracing::warn!(reason, "not ready");
+    }
+}
+
+struct Members {
+    session: Arc<Session>,
+    peers: Peers,
+}
+
+#[async_trait]
+impl Coordinators for Members {
+    async fn list(&self) -> anyhow::Result<Vec<Listed>> {
+        Ok(self.session.members().await?)
+    }
+
+    async fn reach(&self, other: &Identity) -> anyhow::Result<()> {
+        self.peers.reach(other).await
+    }
+}

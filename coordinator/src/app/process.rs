@@ -1,0 +1,251 @@
+//! What lasts as long as the process, whoever leads: folder, sockets and servers.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use axum::Router;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
+use url::Url;
+use vigilmon_common::cluster::{Identity, Member};
+use vigilmon_common::public_url::{self, BasePath};
+use vigilmon_runtime::clock::SharedClock;
+use vigilmon_runtime::descriptors;
+use vigilmon_runtime::supervisor::{Policy, Supervisor};
+
+use super::listeners::{Listeners, listen};
+use super::{Leading, Local};
+use crate::demo::DemoSite;
+use crate::engine::IntakeStatus;
+use crate::forward::{Dispatcher, Proof};
+use crate::http::{self, Hosts, HttpServer, Readiness};
+use crate::keys::Keys;
+use crate::listener::Listener;
+use crate::metrics::HttpMetrics;
+use crate::options::Options;
+use crate::smtp::Smtp;
+use crate::store::{self, DataDir};
+use crate::tls::{self, Secure, ServerTls};
+use crate::{context, grpc};
+
+/// Where the demonstration's site is served, if the port is free.
+const DEMO_PORT: u16 = 8442;
+
+pub(super) struct Process {
+    pub(super) options: Options,
+    pub(super) local: Local,
+    pub(super) clock: SharedClock,
+    pub(super) folder: DataDir,
+    pub(super) http: SocketAddr,
+    pub(super) grpc: SocketAddr,
+    pub(super) public_url: Url,
+    pub(super) hosts: Arc<Hosts>,
+    pub(super) readiness: Readiness,
+    pub(super) intake: IntakeStatus,
+    pub(super) counters: Arc<HttpMetrics>,
+    pub(super) demo_site: Option<(DemoSite, SocketAddr)>,
+    pub(super) dispatcher: Dispatcher,
+    /// What it has while it leads.
+    pub(super) leading: watch::Sender<Option<Leading>>,
+    pub(super) servers: Supervisor,
+    /// `None`: pages are served without TLS.
+    http_tls: Option<ServerTls>,
+    /// Set once there are keys.
+    grpc_tls: OnceLock<ServerTls>,
+}
+
+impl Process {
+    /// Takes the folder and the ports; nothing is served on them yet.
+    pub(super) async fn open(
+        options: Options,
+        local: Local,
+        clock: SharedClock,
+    ) -> anyhow::Result<(Self, Listeners)> {
+        let folder = DataDir::open(&options.data)?;
+        let listeners = listen(&options)?;
+        let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
+        let public_url = url_for_people(&options, http)?;
+        for doubt in public_url::doubts(&public_url).as_slice() {
+            tracing::warn!(%doubt, "links to pages may not work");
+        }
+        let hosts = Arc::new(Hosts::new(&public_url, Some(http)));
+        let counters = Arc::<HttpMetrics>::default();
+        let servers = Supervisor::new(CancellationToken::new());
+        let given = options.http_certificate.clone();
+        let process = Self {
+            dispatcher: Dispatcher::new(
+                Arc::clone(&hosts),
+                BasePath::of(&public_url),
+                Arc::clone(&counters),
+                clock.now(),
+            ),
+            readiness: Readiness::waiting_for(local.waits_for.iter().cloned()),
+            demo_site: if local.demo {
+                Some(serve_demo(&servers).await?)
+            } else {
+                None
+            },
+            http_tls: given.map(|given| ServerTls::new(None, Some(given))),
+            grpc_tls: OnceLock::new(),
+            intake: IntakeStatus::closed(),
+            leading: watch::Sender::new(None),
+            options,
+            local,
+            clock,
+            folder,
+            http,
+            grpc,
+            public_url,
+            hosts,
+            counters,
+            servers,
+        };
+        Ok((process, listeners))
+    }
+
+    pub(super) fn keys_folder(&self) -> &Path {
+        self.options.keys.as_deref().unwrap_or(self.folder.path())
+    }
+
+    /// What it says of itself; `own` is its address where gRPC listens on all.
+    pub(super) fn member(&self, own: IpAddr) -> Member {
+        let options = &self.options;
+        let ip = Some(self.grpc.ip())
+            .filter(|ip| !ip.is_unspecified())
+            .unwrap_or(own);
+        let address = SocketAddr::new(ip, self.grpc.port()).to_string();
+        let mut allowed: Vec<String> = options.allow_net.iter().map(ToString::to_string).collect();
+        allowed.sort();
+        let settings = [
+            ("public_url", self.public_url.to_string()),
+            (
+                "mail relay",
+                options.smtp.as_ref().map(Smtp::summary).unwrap_or_default(),
+            ),
+            ("allowed networks", allowed.join(", ")),
+        ];
+        Member {
+            identity: Identity {
+                name: tls::host_name(),
+                address: options.advertise.clone().unwrap_or(address),
+            },
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            format: store::FORMAT,
+            settings: settings
+                .map(|(name, value)| (name.to_owned(), value))
+                .into(),
+        }
+    }
+
+    /// Tells the command line on this machine how to reach gRPC.
+    pub(super) fn write_context(&self, keys: &Keys, token: &str) -> anyhow::Result<()> {
+        let endpoint = match self.grpc.ip().is_unspecified() {
+            true => format!("https://localhost:{}", self.grpc.port()),
+            false => format!("https://{}", self.grpc),
+        };
+        context::write(self.folder.path(), endpoint, &keys.folder, token)
+    }
+
+    pub(super) fn serve_http(
+        &self,
+        pages: TcpListener,
+        metrics: Option<TcpListener>,
+    ) -> anyhow::Result<()> {
+        let descriptors = descriptors::raise();
+        if let Some(listener) = metrics {
+            let dispatcher = self.dispatcher.clone();
+            let router = Router::new().fallback(move |request| dispatcher.metrics(request));
+            self.spawn_http(listener, HttpServer::new(router, None, descriptors));
+        }
+        let handler = Arc::new(self.dispatcher.clone());
+        let server = HttpServer {
+            base: BasePath::of(&self.public_url),
+            intake: self.intake.clone(),
+            counters: Arc::clone(&self.counters),
+            ..HttpServer::of(handler, descriptors)
+        };
+        match &self.http_tls {
+            Some(shown) => {
+                let (intake, stop) = (self.intake.clone(), self.servers.stop_token());
+                let connections = tls::accept(pages, shown.https()?, intake, &self.servers, stop);
+                self.spawn_http(
+                    Secure {
+                        address: self.http,
+                        connections,
+                    },
+                    server,
+                );
+            }
+            None => self.spawn_http(pages, server),
+        }
+        Ok(())
+    }
+
+    fn spawn_http(&self, listener: impl Listener, server: HttpServer) {
+        let serve = http::serve(listener, server, self.servers.stop_token());
+        self.servers.spawn("HTTP server", Policy::Critical, serve);
+    }
+
+    pub(super) fn serve_grpc(&self, listener: TcpListener, keys: &Keys) -> anyhow::Result<()> {
+        let names = tls::server_names(self.grpc, &self.public_url, &self.options.grpc_names);
+        let own = keys
+            .authority
+            .kept_certificate(self.folder.path(), &names)?;
+        let shown = self
+            .grpc_tls
+            .get_or_init(|| ServerTls::new(Some(own), self.options.grpc_certificate.clone()));
+        let stop = self.servers.stop_token();
+        // Forwarded pings come over connections that stand: none waits for a handshake here.
+        let connections = tls::accept(
+            listener,
+            shown.grpc()?,
+            IntakeStatus::default(),
+            &self.servers,
+            stop.clone(),
+        );
+        let (dispatcher, proof) = (self.dispatcher.clone(), Proof::of(&keys.secret));
+        let answer = move |request| dispatcher.clone().grpc(request, proof.clone());
+        let serve = grpc::serve_with(
+            answer,
+            ReceiverStream::new(connections),
+            stop.cancelled_owned(),
+        );
+        self.servers.spawn("gRPC server", Policy::Critical, serve);
+        Ok(())
+    }
+
+    /// Shows the operator's certificates to those who come from now on.
+    pub(super) fn change_certificates(&self, options: &Options) {
+        if let Some(shown) = self.grpc_tls.get() {
+            shown.change(options.grpc_certificate.clone());
+        }
+        match (&self.http_tls, &options.http_certificate) {
+            (Some(shown), Some(_)) => shown.change(options.http_certificate.clone()),
+            (None, None) => {}
+            _ => tracing::warn!("pages come to TLS or leave it at the next start only"),
+        }
+    }
+}
+
+async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAddr)> {
+    // The same port after a restart keeps the monitors' targets; any other will do.
+    let listener = match TcpListener::bind(("127.0.0.1", DEMO_PORT)).await {
+        Ok(listener) => listener,
+        Err(_) => TcpListener::bind(("127.0.0.1", 0)).await?,
+    };
+    let (site, address) = (DemoSite::default(), listener.local_addr()?);
+    let serve = site.clone().serve(listener, servers.stop_token());
+    servers.spawn("demo site", Policy::BestEffort, serve);
+    Ok((site, address))
+}
+
+/// Where people reach the pages, unless the operator says otherwise: where they are served.
+fn url_for_people(options: &Options, http: SocketAddr) -> Result<Url, url::ParseError> {
+    let certificate = options.http_certificate.as_ref();
+    let scheme = certificate.map_or("http", |_| "https");
+    let own = || Url::parse(&format!("{scheme}://{http}"));
+    options.public_url.clone().map_or_else(own, Ok)
+}

@@ -1,0 +1,263 @@
+//! What runs while this coordinator leads. On the embedded stores that is always.
+//!
+//! Up: engine, notifier, services. Down, within a bound: deadlines of heartbeats fire no more, sessions
+//! are let go, the notifier ends its attempts, the engine drains, the stores close.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::heartbeat::BODIES_TOTAL_MAX;
+use vigilmon_common::public_url::BasePath;
+use vigilmon_runtime::supervisor::{Policy, Supervisor};
+
+use super::Leading;
+use super::process::Process;
+use crate::channels::Checker;
+use crate::demo::inbox::Inbox;
+use crate::engine::{self, Actor, Handle};
+use crate::forward::{Role, Services};
+use crate::grpc::agent::AgentSessions;
+use crate::grpc::{self, Api, Coordinators, Surroundings};
+use crate::http::demo::{Demo, PAGES_MAX};
+use crate::http::{self, Pings, PublicPages, Routes, Site};
+use crate::keys::Keys;
+use crate::metrics::Metrics;
+use crate::notify::{self, Senders};
+use crate::store::Stores;
+use crate::store::postgres::Lease;
+use crate::web_sessions::WebSessions;
+
+/// How long each step of the way down may take; together they stay within ten seconds.
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// See the module. It must be shut down, also where its start failed.
+pub(super) struct Term {
+    process: Arc<Process>,
+    stores: Stores,
+    inbox: Inbox,
+    /// Sessions of agents, watchers and open pages.
+    streams: Supervisor,
+    notifier: Supervisor,
+    core: Supervisor,
+}
+
+impl Term {
+    pub(super) fn new(process: Arc<Process>, stores: Stores) -> Self {
+        let core = Supervisor::new(CancellationToken::new());
+        Self {
+            process,
+            stores,
+            inbox: Inbox::default(),
+            streams: core.sibling(),
+            notifier: core.sibling(),
+            core,
+        }
+    }
+
+    /// Starts the engine, with the regions that exist from the start, and the notifier.
+    pub(super) async fn start(
+        &self,
+        keys: &Keys,
+        lease: Option<Arc<Lease>>,
+    ) -> anyhow::Result<Handle> {
+        let Process {
+            options,
+            local,
+            clock,
+            intake,
+            counters,
+            ..
+        } = &*self.process;
+        let metrics = Arc::new(Metrics::with_http(Arc::clone(counters)));
+        let (sender, mailbox) = notify::channel();
+        let engine = engine::Options {
+            stores: self.stores.clone(),
+            clock: Arc::clone(clock),
+            notifier: Arc::new(sender),
+            metrics: Arc::clone(&metrics),
+            owners: options.owners,
+            public_url: self.link_base(),
+            probe_addresses: local.probe_addresses.clone().map(Arc::new),
+            intake: intake.clone(),
+            bodies_max: BODIES_TOTAL_MAX,
+        };
+        let engine = engine::start(engine, &self.core).await?;
+        for region in &options.regions {
+            engine
+                .add_region(Actor::coordinator(), region.clone())
+                .await?;
+        }
+        for (region, name) in &options.display_names {
+            engine
+                .update_region(Actor::coordinator(), region.clone(), Some(name.clone()))
+                .await?;
+        }
+        let worker = notify::Worker::new(notify::Options {
+            outbox: Arc::clone(&self.stores.state),
+            channels: Arc::new(engine.clone()),
+            senders: Senders::new(
+                keys.secret.clone(),
+                self.notify_addresses(),
+                options.smtp.clone(),
+                self.inbox.clone(),
+            )?,
+            clock: Arc::clone(clock),
+            metrics,
+        });
+        let run = worker.under(lease).run(mailbox, self.notifier.stop_token());
+        self.notifier.spawn("notifier", Policy::Critical, run);
+        Ok(engine)
+    }
+
+    /// From now on requests are answered here.
+    pub(super) async fn serve(
+        &self,
+        engine: Handle,
+        keys: &Keys,
+        coordinators: Arc<dyn Coordinators>,
+    ) -> anyhow::Result<()> {
+        let process = &self.process;
+        let (key, smtp) = (&keys.secret, &process.options.smtp);
+        let stop = self.streams.stop_token();
+        let web_sessions = WebSessions::default();
+        let channels = Arc::new(Checker {
+            key: key.clone(),
+            addresses: self.notify_addresses(),
+            mail: smtp.clone(),
+        });
+        let demo = process.demo_site.clone().map(|(site, site_address)| Demo {
+            engine: engine.clone(),
+            site,
+            site_address,
+            http: process.http,
+            key: key.clone(),
+            inbox: self.inbox.clone(),
+            places: Arc::new(Semaphore::new(PAGES_MAX)),
+            stop: stop.clone(),
+        });
+        let site = Site {
+            engine: engine.clone(),
+            readiness: process.readiness.clone(),
+            hosts: Arc::clone(&process.hosts),
+            status_pages: PublicPages::new(
+                engine.clone(),
+                &self.link_base(),
+                Arc::clone(&process.hosts),
+                stop.clone(),
+            ),
+            public_url: Arc::new(process.public_url.clone()),
+            web_sessions: web_sessions.clone(),
+            key: key.clone(),
+            channels: Arc::clone(&channels),
+            stop: stop.clone(),
+        };
+        let api = Api {
+            engine: engine.clone(),
+            public_url: self.link_base().into(),
+            key: key.clone(),
+            channels,
+            surroundings: Surroundings {
+                smtp: smtp.clone(),
+                data: process
+                    .options
+                    .store
+                    .is_none()
+                    .then(|| process.folder.path().to_owned()),
+                coordinators: Some(coordinators),
+            },
+            stop,
+            web_sessions: web_sessions.clone(),
+            demo: demo.as_ref().map(|demo| demo.site.clone()),
+        };
+        let agents = AgentSessions::new(engine.clone(), self.streams.clone());
+        let services = Services {
+            grpc: grpc::router(api, agents, process.options.reflection).await?,
+            metrics: http::metrics_router(site.clone()),
+            http: Routes {
+                status_pages: Some(site.status_pages.clone()),
+                pages: http::router(site, demo.clone()),
+                pings: Some(Pings::new(engine.clone(), key.clone())),
+                base: BasePath::of(&process.public_url),
+            },
+        };
+        // From here on pings are taken: the downtime until now is told ahead of them.
+        process.intake.open();
+        process
+            .dispatcher
+            .set_role(Role::Leader(Arc::new(services)));
+        let ca = keys.authority.pem().to_owned();
+        process.leading.send_replace(Some(Leading {
+            engine,
+            web_sessions,
+            demo,
+            ca,
+        }));
+        Ok(())
+    }
+
+    /// Waits until the process stops, or a part fails that the rest cannot do without.
+    pub(super) async fn wait(&self) {
+        tokio::select! {
+            () = self.process.servers.stop_token().cancelled_owned() => {}
+            () = self.core.failed_token().cancelled_owned() => {}
+        }
+    }
+
+    /// Ends everything in order; an error where a critical part or a store had failed.
+    pub(super) async fn shut_down(self) -> anyhow::Result<()> {
+        let process = &self.process;
+        process.intake.close();
+        if let Some(leading) = process.leading.send_replace(None) {
+            leading.engine.close_sessions();
+        }
+        // Where the process stops, requests under way are still answered by this engine.
+        let servers = async {
+            if process.servers.stop_token().is_cancelled() {
+                end("doors", &process.servers).await;
+            }
+        };
+        tokio::join!(servers, end("streams", &self.streams));
+        process
+            .dispatcher
+            .set_waiting("this coordinator has stopped leading", process.clock.now());
+        end("notifier", &self.notifier).await;
+        end("engine", &self.core).await;
+        let failed = self.core.has_failed();
+        let closed = self.stores.close().await;
+        if let Some(failure) = self.stores.failure() {
+            return Err(failure.into());
+        }
+        closed?;
+        anyhow::ensure!(!failed, super::PART_FAILED);
+        Ok(())
+    }
+
+    /// What notifications may reach: as far as the agents of `vigilmon up` while the servers are on
+    /// loopback, else public addresses and what the operator allowed.
+    fn notify_addresses(&self) -> AddressPolicy {
+        let Process { options, local, .. } = &*self.process;
+        let policy = match local.probe_addresses.is_some() && options.is_local() {
+            true => AddressPolicy::local(),
+            false => AddressPolicy::new(Vec::new()),
+        };
+        policy.with(options.allow_net.iter().copied())
+    }
+
+    /// What links begin with.
+    fn link_base(&self) -> String {
+        self.process
+            .public_url
+            .as_str()
+            .trim_end_matches('/')
+            .to_owned()
+    }
+}
+
+async fn end(part: &str, tasks: &Supervisor) {
+    if !tasks.shut_down(STEP_TIMEOUT).await {
+        tracing::warn!(part, "did not end in time");
+    }
+}

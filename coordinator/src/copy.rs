@@ -1,0 +1,263 @@
+//! `vigilmon-coordinator copy`: moves state and history into PostgreSQL or out of it, while nothing runs.
+//!
+//! The copy holds the database's lease as a leader would. Only when both sides have the same digest is the
+//! source marked, and then the target opened: at no moment can coordinators start on both.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use vigilmon_common::cluster::{GONE_AFTER, Identity, Member};
+use vigilmon_common::id::Epoch;
+use vigilmon_common::problem::Problems;
+use vigilmon_runtime::clock::SharedClock;
+use vigilmon_runtime::{files, random};
+
+use crate::context;
+use crate::keys::{self, Keys};
+use crate::store::copy::{Contents, CopyError};
+use crate::store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
+use crate::store::{self, DataDir, backup};
+
+/// Files beside the keys that keep the command line and the agents of `vigilmon up` who they are.
+const TOKEN_FILES: [&str; 2] = [context::FILE, context::AGENTS_FILE];
+
+#[derive(Args, Debug)]
+pub struct CopyArgs {
+    /// A data folder, the URL of a database, or @FILE that holds the URL
+    #[arg(long, value_name = "DIR|URL")]
+    from: String,
+    /// The other of the two; it must be empty
+    #[arg(long, value_name = "URL|DIR")]
+    to: String,
+    /// The folder with secret.key, ca.pem and ca.key [default: the folder of --from]
+    #[arg(long, value_name = "DIR", env = "VIGILMON_KEYS")]
+    keys: Option<PathBuf>,
+}
+
+/// A copy whose arguments were checked.
+pub(crate) struct Plan {
+    folder: PathBuf,
+    database: DatabaseUrl,
+    keys: PathBuf,
+    is_into_database: bool,
+}
+
+impl CopyArgs {
+    pub(crate) fn check(&self) -> Result<Plan, Problems> {
+        let problem = |flag: &str, message: &str, remedy: &str| {
+            let mut problems = Problems::none();
+            problems.add(flag, message, remedy);
+            problems
+        };
+        let is_database = |text: &str| text.contains("://") || text.starts_with('@');
+        let is_into_database = is_database(&self.to);
+        if is_into_database == is_database(&self.from) {
+            return Err(problem(
+                "--to",
+                "is of the same sort as --from",
+                "give one data folder and one postgres:// URL",
+            ));
+        }
+        let (folder, url, flag) = match is_into_database {
+            true => (&self.from, &self.to, "--to"),
+            false => (&self.to, &self.from, "--from"),
+        };
+        let url = match url.strip_prefix('@') {
+            Some(file) => files::value(Path::new(file)).map_err(|error| {
+                problem(
+                    flag,
+                    &format!("cannot read its file: {error}"),
+                    "give a file that holds the database's URL",
+                )
+            })?,
+            None => url.clone(),
+        };
+        let keys = self
+            .keys
+            .clone()
+            .or(is_into_database.then(|| folder.into()));
+        Ok(Plan {
+            database: DatabaseUrl::parse(&url, flag)?,
+            folder: folder.into(),
+            keys: keys.ok_or_else(|| {
+                problem(
+                    "--keys",
+                    "is needed, since keys are not in the database",
+                    "name the folder with secret.key, ca.pem and ca.key",
+                )
+            })?,
+            is_into_database,
+        })
+    }
+}
+
+impl Plan {
+    /// Copies; what to say of it.
+    pub(crate) async fn run(&self, clock: SharedClock) -> anyhow::Result<String> {
+        let fresh = Epoch::new(clock.now(), random::bytes());
+        let membership = Membership::new(self.database.clone(), clock);
+        let (folder, database) = (self.folder.display().to_string(), self.database.to_string());
+        let (sides, contents, start) = if self.is_into_database {
+            let contents = self.move_in(&membership, fresh).await?;
+            ([folder, database], contents, "--store".to_owned())
+        } else {
+            let start = format!("--data {folder}, without --store");
+            ([database, folder], self.move_out(&membership).await?, start)
+        };
+        let side = |(name, held): (&String, &Contents)| {
+            let Contents {
+                state,
+                history,
+                bytes,
+                digest,
+            } = held;
+            format!(
+                "{name}\n  {state} records of state, {history} of history, {bytes} bytes\n  digest {digest}\n"
+            )
+        };
+        let sides: String = sides.iter().zip(&contents).map(side).collect();
+        Ok(format!(
+            "{sides}Both hold the same. Start the coordinator with {start}.\n"
+        ))
+    }
+
+    async fn move_in(
+        &self,
+        membership: &Membership,
+        fresh: Epoch,
+    ) -> anyhow::Result<[Contents; 2]> {
+        ensure!(
+            DataDir::has_stores(&self.folder),
+            "{} holds no store; give the data folder of a coordinator",
+            self.folder.display()
+        );
+        let folder = Arc::new(DataDir::open(&self.folder)?);
+        let keys = Keys::existing(&self.keys)?.with_context(|| {
+            format!(
+                "{} lacks secret.key, ca.pem or ca.key; name their folder with --keys",
+                self.keys.display()
+            )
+        })?;
+        membership.prepare().await?;
+        let cluster = membership.read().await?;
+        if cluster.status != Status::Copying {
+            ensure!(
+                !membership.has_state().await?,
+                "{} is not empty; choose another database or, if its data can go, run: DROP SCHEMA vigilmon CASCADE;",
+                self.database
+            );
+        }
+        folder.check_embedded()?;
+        // As a start would: what is damaged is not copied.
+        let opened = store::open(&folder, fresh, Arc::new(keys.secret.clone())).await?;
+        opened.stores.close().await?;
+        self.leading(membership, &cluster, async |session| {
+            session.set_status(Status::Copying).await?;
+            session.set_keys(&keys.fingerprint()).await?;
+            let (from, to) = (Arc::clone(&folder), Arc::clone(&session));
+            let contents = compared(move || store::copy::into_database(&from, &to)).await;
+            let contents = contents.context("the copy is not whole; run it again")?;
+            folder.mark_in_database(&self.database)?;
+            session.set_status(Status::Open).await?;
+            Ok(contents)
+        })
+        .await
+    }
+
+    async fn move_out(&self, membership: &Membership) -> anyhow::Result<[Contents; 2]> {
+        backup::is_empty(&self.folder)?;
+        let lacks_data = || {
+            anyhow::anyhow!(
+                "{} holds no store; give the URL that the coordinators have",
+                self.database
+            )
+        };
+        ensure!(membership.is_prepared().await?, lacks_data());
+        membership.prepare().await?;
+        let cluster = membership.read().await?;
+        ensure!(
+            membership.has_state().await? && cluster.status != Status::Copying,
+            lacks_data()
+        );
+        let keys = Keys::existing(&self.keys)?.map(|keys| keys.fingerprint());
+        ensure!(
+            keys.as_ref() == Some(&cluster.keys),
+            keys::not_of(&self.database, &self.keys)
+        );
+        self.leading(membership, &cluster, async |session| {
+            let folder = Arc::new(DataDir::open(&self.folder)?);
+            folder.mark_in_database(&self.database)?;
+            for name in keys::FILES.into_iter().chain(TOKEN_FILES) {
+                let (from, to) = (self.keys.join(name), folder.path().join(name));
+                if from.exists() {
+                    let copied = fs::read(&from).and_then(|bytes| backup::write_key(&to, &bytes));
+                    copied.with_context(|| format!("cannot copy {}", from.display()))?;
+                }
+            }
+            let (from, to) = (Arc::clone(&session), Arc::clone(&folder));
+            let contents = compared(move || store::copy::into_folder(&from, &to)).await;
+            let contents =
+                contents.context("the copy is not whole; empty the folder and run it again")?;
+            session.set_status(Status::Moved).await?;
+            folder.mark_embedded()?;
+            Ok(contents)
+        })
+        .await
+    }
+
+    /// Does the work while it holds the lease.
+    async fn leading<T>(
+        &self,
+        membership: &Membership,
+        cluster: &Cluster,
+        work: impl AsyncFnOnce(Arc<Session>) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        ensure!(
+            cluster.lease.format <= store::FORMAT,
+            "a newer version wrote {}; copy with that one",
+            self.database
+        );
+        let in_use = format!(
+            "{} is in use; stop all its coordinators, and wait {} s for any that was killed",
+            self.database,
+            GONE_AFTER.as_secs()
+        );
+        ensure!(
+            cluster.running == 0 && cluster.lease.holder.is_none(),
+            in_use
+        );
+        let identity = Identity {
+            name: "copy".to_owned(),
+            address: String::new(),
+        };
+        let me = Member {
+            identity,
+            format: store::FORMAT,
+            ..Member::default()
+        };
+        let lease = membership.take(&me, cluster).await?.context(in_use)?;
+        let work = async {
+            let done = async { work(membership.session(Arc::clone(&lease)).await?).await }.await;
+            // Otherwise it runs out.
+            let _ = membership.release(&lease).await;
+            done
+        };
+        tokio::join!(work, membership.keep(&lease)).0
+    }
+}
+
+async fn compared(
+    copy: impl FnOnce() -> Result<[Contents; 2], CopyError> + Send + 'static,
+) -> anyhow::Result<[Contents; 2]> {
+    let [source, target] = tokio::task::spawn_blocking(copy).await??;
+    ensure!(
+        source == target,
+        "the source has the digest {}, the target {}",
+        source.digest,
+        target.digest
+    );
+    Ok([source, target])
+}

@@ -1,0 +1,165 @@
+//! The header of a forwarded request. It shows that its sender has `secret.key`, and says what only the
+//! coordinator knows at which the request arrived:
+//!
+//! ```text
+//! vigilmon-forwarded: PROOF grpc
+//! vigilmon-forwarded: PROOF http CLIENT-ADDRESS IS-HOST-KNOWN PING-BODY-SIZE
+//! vigilmon-forwarded: PROOF probe
+//! ```
+//!
+//! The proof is always the same: it only travels by TLS, to holders of a certificate of our own authority.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use http::header::{EXPECT, HOST};
+use http::uri::{Authority, PathAndQuery, Scheme};
+use http::{HeaderValue, StatusCode, Uri, Version};
+use subtle::ConstantTimeEq;
+use vigilmon_common::cluster::Identity;
+
+use crate::http::{KnownHost, PingBodySize, named_host};
+use crate::secret::SecretKey;
+
+const FORWARDED: &str = "vigilmon-forwarded";
+/// Who answers a probe.
+const COORDINATOR: &str = "vigilmon-coordinator";
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Kind {
+    Grpc,
+    /// A page or a ping, from this address.
+    Http(IpAddr),
+    /// Who are you, and do you lead?
+    Probe,
+}
+
+/// A request has the header without the proof.
+#[derive(Debug, Eq, PartialEq)]
+pub(super) struct Forged;
+
+/// See the module.
+#[derive(Clone)]
+pub(crate) struct Proof(Arc<str>);
+
+impl Proof {
+    pub(crate) fn of(key: &SecretKey) -> Self {
+        Self(BASE64_STANDARD.encode(key.derive(b"forwarding")).into())
+    }
+
+    /// Makes a request one of HTTP/2 with the header, in place of any that its client sent.
+    pub(super) fn wrap(&self, request: &mut Request, kind: Kind) {
+        let proof = &self.0;
+        let text = match kind {
+            Kind::Grpc => format!("{proof} grpc"),
+            Kind::Probe => format!("{proof} probe"),
+            Kind::Http(client) => {
+                let is_known = request.extensions().get::<KnownHost>().is_some();
+                let size = request
+                    .extensions()
+                    .get()
+                    .map_or(0, |PingBodySize(size)| *size);
+                format!("{proof} http {client} {is_known} {size}")
+            }
+        };
+        let mut value = HeaderValue::try_from(text).expect("all its parts are ASCII");
+        value.set_sensitive(true);
+        let host = named_host(request).filter(|host| !host.contains('@'));
+        let host = host.and_then(|host| host.parse::<Authority>().ok());
+        let headers = request.headers_mut();
+        headers.insert(FORWARDED, value);
+        // The server here answers it, when the body is first read.
+        headers.remove(EXPECT);
+        if host.is_none() {
+            headers.remove(HOST);
+        }
+        let mut uri = request.uri().clone().into_parts();
+        uri.scheme = Some(Scheme::HTTPS);
+        uri.authority = host.or(Some(Authority::from_static("invalid")));
+        uri.path_and_query
+            .get_or_insert(PathAndQuery::from_static("/"));
+        *request.uri_mut() = Uri::from_parts(uri).expect("all three parts are there");
+        *request.version_mut() = Version::HTTP_2;
+    }
+
+    /// Takes the header off; `None` where a client sent the request itself.
+    pub(super) fn open(&self, request: &mut Request) -> Result<Option<Kind>, Forged> {
+        let Some(value) = request.headers_mut().remove(FORWARDED) else {
+            return Ok(None);
+        };
+        let words: Vec<&str> = value.to_str().map_err(|_| Forged)?.split(' ').collect();
+        if !bool::from(words[0].as_bytes().ct_eq(self.0.as_bytes())) {
+            return Err(Forged);
+        }
+        // Later versions may say more.
+        Ok(Some(match words[1..] {
+            ["grpc", ..] => Kind::Grpc,
+            ["probe", ..] => Kind::Probe,
+            ["http", client, is_known, size, ..] => {
+                if is_known == "true" {
+                    request.extensions_mut().insert(KnownHost);
+                }
+                request
+                    .extensions_mut()
+                    .insert(PingBodySize(size.parse().map_err(|_| Forged)?));
+                Kind::Http(client.parse().map_err(|_| Forged)?)
+            }
+            _ => return Err(Forged),
+        }))
+    }
+}
+
+pub(super) fn probe_answer(me: Option<&Identity>, leads: bool) -> Response {
+    let status = if leads {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
+    (status, [(COORDINATOR, me.map(mark).unwrap_or_default())]).into_response()
+}
+
+/// Whether the coordinator that was probed leads; `None` where another one answered.
+pub(super) fn leads<B>(answer: &http::Response<B>, probed: &Identity) -> Option<bool> {
+    let who = answer.headers().get(COORDINATOR)?;
+    (*who == mark(probed)).then(|| answer.status().is_success())
+}
+
+fn mark(Identity { name, address }: &Identity) -> String {
+    BASE64_STANDARD.encode(format!("{name} {address}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+
+    fn proof(key: u8) -> Proof {
+        Proof::of(&SecretKey::from_bytes(&[key; 32]))
+    }
+
+    #[test]
+    fn only_holders_of_the_key_are_believed() {
+        let mut request = Request::new(Body::empty());
+        assert_eq!(proof(1).open(&mut request), Ok(None));
+        proof(2).wrap(&mut request, Kind::Grpc);
+        assert_eq!(proof(1).open(&mut request), Err(Forged));
+    }
+
+    #[test]
+    fn what_a_client_says_of_itself_is_replaced() {
+        let request = Request::get("/a?b").header(HOST, "example.org:8440");
+        let mut request = request
+            .header(FORWARDED, "x http 10.0.0.1 true 0")
+            .body(Body::empty())
+            .unwrap();
+        let kind = Kind::Http("2001:db8::1".parse().unwrap());
+        proof(1).wrap(&mut request, kind);
+        assert_eq!(request.uri(), "https://example.org:8440/a?b");
+        assert_eq!(proof(1).open(&mut request), Ok(Some(kind)));
+        assert!(request.extensions().get::<KnownHost>().is_none());
+    }
+}

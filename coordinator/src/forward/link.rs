@@ -1,0 +1,291 @@
+//! Connections to the leader. A new one is first asked whether its other end leads: a request that must
+//! not be repeated is never spent on a coordinator that is starting or stands by.
+
+use std::net::Shutdown;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use bytes::Bytes;
+use http::HeaderMap;
+use hyper::body::{Frame, Incoming, SizeHint};
+use hyper::client::conn::http2::{Builder, SendRequest};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_rustls::TlsConnector;
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::cluster::Identity;
+use vigilmon_runtime::supervisor::{Policy, Supervisor};
+
+use super::envelope::{self, Kind, Proof};
+use crate::keys::Keys;
+use crate::tls::{CA_FILE, OWN_NAME};
+
+/// How long it may take to connect and to be answered a probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a silent connection is tested, and how long the answer may take.
+const KEEPALIVE: Duration = Duration::from_secs(5);
+/// Requests under way on a connection from which a further one is opened. A call of gRPC has one to itself:
+/// an agent whose results the leader does not read yet must not use up the window of others.
+const HTTP_SHARE: usize = 64;
+const GRPC_SHARE: usize = 1;
+/// Connections of each sort; beyond them the least busy one is shared.
+const CONNECTIONS_MAX: usize = 256;
+/// What the leader may send ahead of one answer. A connection has room for all of its 256 streams, so that a
+/// client which does not read holds up no other.
+const STREAM_WINDOW: u32 = 128 << 10;
+const CONNECTION_WINDOW: u32 = 256 * STREAM_WINDOW;
+
+/// How other coordinators are reached. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Peers {
+    tls: TlsConnector,
+    proof: Proof,
+    tasks: Supervisor,
+}
+
+impl Peers {
+    pub(crate) fn new(keys: &Keys) -> anyhow::Result<Self> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(vigilmon_runtime::tls::certificates(
+            keys.authority.pem().as_bytes(),
+            CA_FILE,
+        )?);
+        let mut config = ClientConfig::builder()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        Ok(Self {
+            tls: Arc::new(config).into(),
+            proof: Proof::of(&keys.secret),
+            tasks: Supervisor::new(CancellationToken::new()),
+        })
+    }
+
+    /// Passes where a coordinator answers at its address, whatever its role.
+    pub(crate) async fn reach(&self, to: &Identity) -> anyhow::Result<()> {
+        let cut = CancellationToken::new();
+        let _close = cut.drop_guard_ref();
+        in_time(async {
+            self.leads(&*self.connect(to, &cut).await?, to)
+                .await
+                .map(drop)
+        })
+        .await
+    }
+
+    async fn connect(
+        &self,
+        to: &Identity,
+        cut: &CancellationToken,
+    ) -> anyhow::Result<Arc<Connection>> {
+        let socket = TcpStream::connect(&to.address).await?.into_std()?;
+        socket.set_nodelay(true)?;
+        let stream = TcpStream::from_std(socket.try_clone()?)?;
+        let stream = self.tls.connect(OWN_NAME.try_into()?, stream).await?;
+        let (sender, driver) = Builder::new(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .keep_alive_interval(KEEPALIVE)
+            .keep_alive_timeout(KEEPALIVE)
+            .keep_alive_while_idle(true)
+            .initial_stream_window_size(STREAM_WINDOW)
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .handshake(TokioIo::new(stream))
+            .await?;
+        let cut = cut.child_token();
+        let connection = Connection {
+            sender,
+            cut: cut.clone(),
+        };
+        self.tasks
+            .spawn("link to a coordinator", Policy::BestEffort, async move {
+                // The driver ends when no more can be asked; answers go on until the socket is shut.
+                cut.run_until_cancelled(driver).await;
+                cut.cancelled().await;
+                let _ = socket.shutdown(Shutdown::Both);
+                Ok(())
+            });
+        Ok(Arc::new(connection))
+    }
+
+    async fn leads(&self, connection: &Connection, who: &Identity) -> anyhow::Result<bool> {
+        let mut probe = Request::default();
+        self.proof.wrap(&mut probe, Kind::Probe);
+        let answer = connection.sender.clone().send_request(probe).await?;
+        envelope::leads(&answer, who).context("another coordinator answers at its address")
+    }
+}
+
+async fn in_time<T>(probe: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    timeout(PROBE_TIMEOUT, Box::pin(probe))
+        .await
+        .ok()
+        .context("no answer in time")?
+}
+
+/// Each request under way holds a reference to it.
+struct Connection {
+    sender: SendRequest<Body>,
+    cut: CancellationToken,
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.cut.cancel();
+    }
+}
+
+#[derive(Default)]
+struct Pool {
+    connections: Mutex<Vec<Arc<Connection>>>,
+    /// One at a time: a burst of pings must not open a connection each.
+    connecting: tokio::sync::Mutex<()>,
+}
+
+impl Pool {
+    fn with_room(&self, share: usize) -> Option<Arc<Connection>> {
+        let mut all = self.lock();
+        all.retain(|one| !one.sender.is_closed());
+        let idlest = all.iter().min_by_key(|one| Arc::strong_count(one))?;
+        (Arc::strong_count(idlest) <= share || all.len() >= CONNECTIONS_MAX)
+            .then(|| Arc::clone(idlest))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Arc<Connection>>> {
+        self.connections
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The way to one leader.
+pub(crate) struct Link {
+    pub(crate) leader: Identity,
+    peers: Peers,
+    http: Pool,
+    grpc: Pool,
+    cut: CancellationToken,
+}
+
+impl Link {
+    pub(crate) fn new(peers: Peers, leader: Identity) -> Self {
+        Self {
+            leader,
+            peers,
+            http: Pool::default(),
+            grpc: Pool::default(),
+            cut: CancellationToken::new(),
+        }
+    }
+
+    /// Ends all that is under way: a dead machine does not.
+    pub(crate) fn cut(&self) {
+        self.cut.cancel();
+    }
+
+    /// Passes while the other end answers and leads.
+    pub(crate) async fn check(&self) -> anyhow::Result<()> {
+        in_time(async { self.probe(&*self.connection(Kind::Probe).await?).await }).await
+    }
+
+    /// The leader's answer. A request of which nothing was sent by `until` is given back.
+    pub(super) async fn send(
+        &self,
+        mut request: Request,
+        kind: Kind,
+        until: Instant,
+    ) -> Result<Response, Option<Box<Request>>> {
+        let connection = self
+            .cut
+            .run_until_cancelled(timeout_at(until, self.connection(kind)));
+        let Some(Ok(Ok(connection))) = connection.await else {
+            return Err(Some(Box::new(request)));
+        };
+        self.peers.proof.wrap(&mut request, kind);
+        let answer = connection.sender.clone().try_send_request(request).await;
+        let mut answer = answer.map_err(|mut error| error.take_message().map(Box::new))?;
+        *answer.version_mut() = http::Version::default();
+        Ok(answer.map(|body| {
+            Body::new(Answer {
+                body,
+                kind,
+                _connection: connection,
+            })
+        }))
+    }
+
+    async fn connection(&self, kind: Kind) -> anyhow::Result<Arc<Connection>> {
+        let (pool, share) = match kind {
+            Kind::Grpc => (&self.grpc, GRPC_SHARE),
+            Kind::Http(_) | Kind::Probe => (&self.http, HTTP_SHARE),
+        };
+        if let Some(open) = pool.with_room(share) {
+            return Ok(open);
+        }
+        let _one = pool.connecting.lock().await;
+        if let Some(opened_meanwhile) = pool.with_room(share) {
+            return Ok(opened_meanwhile);
+        }
+        let new = in_time(self.peers.connect(&self.leader, &self.cut)).await?;
+        in_time(self.probe(&new)).await?;
+        pool.lock().push(Arc::clone(&new));
+        Ok(new)
+    }
+
+    async fn probe(&self, connection: &Connection) -> anyhow::Result<()> {
+        let leads = self.peers.leads(connection, &self.leader).await?;
+        anyhow::ensure!(leads, "it is starting or stopping");
+        Ok(())
+    }
+}
+
+/// A short answer with all of its body; `None` where that broke off.
+pub(super) async fn buffered(answer: Response) -> Option<Response> {
+    let (head, body) = answer.into_parts();
+    let body = axum::body::to_bytes(body, STREAM_WINDOW as usize)
+        .await
+        .ok()?;
+    Some(Response::from_parts(head, body.into()))
+}
+
+/// The body of the leader's answer. A gRPC stream that breaks ends with `UNAVAILABLE`, which clients try again.
+struct Answer {
+    body: Incoming,
+    kind: Kind,
+    _connection: Arc<Connection>,
+}
+
+impl hyper::body::Body for Answer {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+        Poll::Ready(match ready!(Pin::new(&mut self.body).poll_frame(context)) {
+            Some(Err(error)) if self.kind == Kind::Grpc => {
+                let mut trailers = HeaderMap::new();
+                let added = tonic::Status::unavailable("the leading coordinator was lost")
+                    .add_header(&mut trailers);
+                Some(added.map(|()| Frame::trailers(trailers)).map_err(|_| error))
+            }
+            other => other,
+        })
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

@@ -1,0 +1,285 @@
+//! Where a request is answered: here while this coordinator leads, else by the leader.
+//!
+//! A standby answers health checks itself and forwards everything else to the leader's gRPC port. What was
+//! forwarded once is never forwarded again, or two coordinators with old news would send it round for
+//! ever. While nobody leads, requests wait. A request that may have reached a leader is not repeated, save
+//! a ping: that may count twice, never not at all.
+
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use futures_util::future::BoxFuture;
+use http::StatusCode;
+use http::header::RETRY_AFTER;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, sleep, timeout_at};
+use tower::ServiceExt;
+use vigilmon_common::cluster::Identity;
+use vigilmon_common::public_url::BasePath;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::by_timers;
+
+use crate::http::{
+    BufferedPing, Client, GivesWay, Handler, Hosts, KnownHost, Routes, alive, named_host,
+    readiness_page,
+};
+use crate::metrics::HttpMetrics;
+
+mod envelope;
+mod link;
+
+use envelope::Kind;
+pub(crate) use envelope::Proof;
+pub(crate) use link::{Link, Peers};
+
+/// How long a request waits for a leader; agents and `curl -m 10` give up after ten seconds.
+const WAIT_MAX: Duration = Duration::from_secs(9);
+/// Between two attempts.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Requests at once that wait for a leader or its answer.
+const WAITING_MAX: usize = 4096;
+
+/// What a coordinator is at the moment.
+#[derive(Clone)]
+pub(crate) enum Role {
+    Leader(Arc<Services>),
+    Standby(Arc<Link>),
+    /// It neither leads nor reaches a leader.
+    Waiting {
+        why: String,
+        since: Time,
+    },
+}
+
+/// What answers while this coordinator leads.
+pub(crate) struct Services {
+    pub(crate) http: Routes,
+    pub(crate) grpc: Router,
+    pub(crate) metrics: Router,
+}
+
+/// See the module. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Dispatcher(Arc<Inner>);
+
+struct Inner {
+    role: watch::Sender<Role>,
+    /// Known once the database was reached.
+    identity: OnceLock<Identity>,
+    hosts: Arc<Hosts>,
+    base: BasePath,
+    counters: Arc<HttpMetrics>,
+    waiting: Semaphore,
+}
+
+impl Dispatcher {
+    pub(crate) fn new(
+        hosts: Arc<Hosts>,
+        base: BasePath,
+        counters: Arc<HttpMetrics>,
+        now: Time,
+    ) -> Self {
+        let why = "the coordinator is starting".to_owned();
+        Self(Arc::new(Inner {
+            role: watch::Sender::new(Role::Waiting { why, since: now }),
+            identity: OnceLock::new(),
+            hosts,
+            base,
+            counters,
+            waiting: Semaphore::new(WAITING_MAX),
+        }))
+    }
+
+    pub(crate) fn role(&self) -> Role {
+        self.0.role.borrow().clone()
+    }
+
+    pub(crate) fn set_role(&self, role: Role) {
+        self.0.role.send_replace(role);
+    }
+
+    /// Makes requests wait; whether the reason is a new one.
+    pub(crate) fn set_waiting(&self, why: &str, now: Time) -> bool {
+        let since = match self.role() {
+            Role::Waiting { why: former, .. } if former == why => return false,
+            Role::Waiting { since, .. } => since,
+            Role::Leader(_) | Role::Standby(_) => now,
+        };
+        self.set_role(Role::Waiting {
+            why: why.to_owned(),
+            since,
+        });
+        true
+    }
+
+    pub(crate) fn set_identity(&self, identity: Identity) {
+        let _ = self.0.identity.set(identity);
+    }
+
+    /// Answers at the gRPC port: clients, and other coordinators.
+    pub(crate) async fn grpc(self, mut request: Request, proof: Proof) -> Response {
+        match (proof.open(&mut request), self.role()) {
+            (Err(envelope::Forged), _) => (
+                StatusCode::FORBIDDEN,
+                "only coordinators forward requests\n",
+            )
+                .into_response(),
+            (Ok(Some(Kind::Probe)), role) => {
+                envelope::probe_answer(self.0.identity.get(), matches!(role, Role::Leader(_)))
+            }
+            (Ok(kind), Role::Leader(services)) => {
+                services.answer(request, kind.unwrap_or(Kind::Grpc)).await
+            }
+            (Ok(Some(kind)), _) => self.unavailable(kind),
+            (Ok(None), _) => {
+                let Ok(_place) = self.0.waiting.try_acquire() else {
+                    return self.unavailable(Kind::Grpc);
+                };
+                let answer = self
+                    .ask_leader(request, Kind::Grpc, by_timers() + WAIT_MAX)
+                    .await;
+                answer.unwrap_or_else(|| self.unavailable(Kind::Grpc))
+            }
+        }
+    }
+
+    /// Answers at the port for metrics, where each coordinator speaks of itself alone.
+    pub(crate) async fn metrics(self, request: Request) -> Response {
+        match (self.role(), request.uri().path()) {
+            (Role::Leader(services), _) => services
+                .metrics
+                .clone()
+                .oneshot(request)
+                .await
+                .into_response(),
+            (_, "/metrics") => crate::http::metrics_page(self.0.counters.render_standby()),
+            (_, path) => self
+                .health(path)
+                .unwrap_or_else(|| StatusCode::NOT_FOUND.into_response()),
+        }
+    }
+
+    fn health(&self, path: &str) -> Option<Response> {
+        let missing = match (path, self.role()) {
+            ("/health/live", _) => return Some(alive().into_response()),
+            ("/health/ready", Role::Waiting { why, since }) => {
+                vec![format!("since {}: {why}", since.to_rfc3339())]
+            }
+            ("/health/ready", _) => Vec::new(),
+            _ => return None,
+        };
+        Some(readiness_page(&missing))
+    }
+
+    async fn forward_http(self, mut request: Request, client: Client) -> Response {
+        let host = named_host(&request).unwrap_or_default();
+        let is_known = self.0.hosts.allow(host);
+        let path = self.0.base.inside(request.uri().path());
+        // Another name may be that of a status page, where nothing else is shown. Only the leader knows.
+        if path == "/health/ready" && !is_known && is_name(host) {
+            if matches!(self.role(), Role::Waiting { .. }) {
+                return readiness_page(&["a leader".to_owned()]);
+            }
+        } else if let Some(health) = self.health(path) {
+            return health;
+        }
+        if is_known {
+            request.extensions_mut().insert(KnownHost);
+        }
+        let (kind, until) = (Kind::Http(client.address), by_timers() + WAIT_MAX);
+        let Ok(_place) = self.0.waiting.try_acquire() else {
+            return self.unavailable(kind);
+        };
+        if client.pings() {
+            let ping = BufferedPing::read(request, &client).await;
+            return self.forward_ping(&ping, client.address, until).await;
+        }
+        let answer = self.ask_leader(request, kind, until).await;
+        let mut answer = answer.unwrap_or_else(|| self.unavailable(kind));
+        answer.extensions_mut().insert(GivesWay);
+        answer
+    }
+
+    async fn forward_ping(&self, ping: &BufferedPing, from: IpAddr, until: Instant) -> Response {
+        loop {
+            let answer = self
+                .ask_leader(ping.request(), Kind::Http(from), until)
+                .await;
+            match answer.filter(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE) {
+                Some(answer) => {
+                    // A leader may die between the head of its answer and the body.
+                    if let Some(whole) = link::buffered(answer).await {
+                        return whole;
+                    }
+                }
+                None if by_timers() >= until => return self.unavailable(Kind::Http(from)),
+                None => sleep(RETRY_PAUSE).await,
+            }
+        }
+    }
+
+    /// Hands a request to whoever leads by `until`, once.
+    async fn ask_leader(
+        &self,
+        mut request: Request,
+        kind: Kind,
+        until: Instant,
+    ) -> Option<Response> {
+        let mut roles = self.0.role.subscribe();
+        while by_timers() < until {
+            let role = roles.borrow_and_update().clone();
+            match role {
+                Role::Leader(services) => return Some(services.answer(request, kind).await),
+                Role::Standby(link) => match link.send(request, kind, until).await {
+                    Ok(answer) => return Some(answer),
+                    Err(unsent) => {
+                        request = *unsent?;
+                        sleep(RETRY_PAUSE).await;
+                    }
+                },
+                Role::Waiting { .. } => timeout_at(until, roles.changed()).await.ok()?.ok()?,
+            }
+        }
+        None
+    }
+
+    fn unavailable(&self, kind: Kind) -> Response {
+        self.0.counters.without_leader.inc();
+        let text = "no leading coordinator answers; try again in some seconds";
+        match kind {
+            Kind::Grpc => tonic::Status::unavailable(text).into_http(),
+            Kind::Http(_) | Kind::Probe => {
+                (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "2")], text).into_response()
+            }
+        }
+    }
+}
+
+impl Handler for Dispatcher {
+    fn answer(&self, request: Request, client: Client) -> BoxFuture<'static, Response> {
+        match self.role() {
+            Role::Leader(services) => services.http.answer(request, client),
+            Role::Standby(_) | Role::Waiting { .. } => {
+                Box::pin(self.clone().forward_http(request, client))
+            }
+        }
+    }
+}
+
+impl Services {
+    async fn answer(&self, request: Request, kind: Kind) -> Response {
+        match kind {
+            Kind::Http(from) => self.http.answer(request, Client::at(from)).await,
+            Kind::Grpc | Kind::Probe => self.grpc.clone().oneshot(request).await.into_response(),
+        }
+    }
+}
+
+/// Whether a Host header has a name, not an address.
+fn is_name(host: &str) -> bool {
+    !host.starts_with('[') && host.contains(char::is_alphabetic)
+}

@@ -1,0 +1,111 @@
+//! Which part answers a request: a status page at its own host, a ping, or the pages.
+
+use std::net::IpAddr;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request};
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+use http::Uri;
+use tower::ServiceExt;
+use vigilmon_common::public_url::BasePath;
+
+use super::serve::Ping;
+use super::{Peer, Pings, PublicPages, status};
+
+/// Answers the requests of an HTTP server.
+pub(crate) trait Handler: Send + Sync {
+    fn answer(&self, request: Request, client: Client) -> BoxFuture<'static, Response>;
+}
+
+/// Who sent a request.
+pub(crate) struct Client {
+    pub(crate) address: IpAddr,
+    /// Keeps the connection of a ping open until it is answered.
+    pub(super) ping: Option<Ping>,
+}
+
+impl Client {
+    /// A client whose connection is another coordinator's.
+    pub(crate) const fn at(address: IpAddr) -> Self {
+        Self {
+            address,
+            ping: None,
+        }
+    }
+
+    pub(crate) const fn pings(&self) -> bool {
+        self.ping.is_some()
+    }
+
+    /// Waits until nothing more comes of a ping.
+    pub(super) async fn ended(&self) {
+        match &self.ping {
+            Some(ping) => ping.ended().await,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+/// Marks an answer after which the connection closes while places are scarce: jobs that ping need one.
+#[derive(Clone, Copy)]
+pub(crate) struct GivesWay;
+
+/// See the module.
+pub(crate) struct Routes {
+    pub(crate) pages: Router,
+    /// Takes requests at ping URLs, past the pages and their layers.
+    pub(crate) pings: Option<Pings>,
+    /// Status pages that have a host name of their own, past all else.
+    pub(crate) status_pages: Option<PublicPages>,
+    /// What may stand before all paths.
+    pub(crate) base: BasePath,
+}
+
+impl Handler for Routes {
+    fn answer(&self, mut request: Request, client: Client) -> BoxFuture<'static, Response> {
+        let own_host = self.status_pages.as_ref();
+        if let Some(mut page) = own_host.and_then(|pages| pages.at_own_host(&request)) {
+            page.extensions_mut().insert(GivesWay);
+            return Box::pin(std::future::ready(page));
+        }
+        if let Some(uri) = without_base(request.uri(), &self.base) {
+            *request.uri_mut() = uri;
+        }
+        if let Some(pings) = &self.pings
+            && Pings::take(request.uri().path())
+        {
+            let pings = pings.clone();
+            return Box::pin(async move {
+                let answer = pings.answer(request, client.address, client.ended()).await;
+                answer.map(Body::new)
+            });
+        }
+        request
+            .extensions_mut()
+            .insert(ConnectInfo(Peer(client.address)));
+        let is_public = request.uri().path().starts_with(status::BELOW);
+        let page = self.pages.clone().oneshot(request);
+        Box::pin(async move {
+            let Ok(mut page) = page.await;
+            if is_public {
+                page.extensions_mut().insert(GivesWay);
+            }
+            page
+        })
+    }
+}
+
+/// What a request asks for without the path of the public URL; `None` where it has none.
+pub(super) fn without_base(uri: &Uri, base: &BasePath) -> Option<Uri> {
+    let inside = base.inside(uri.path());
+    if inside.len() == uri.path().len() {
+        return None;
+    }
+    let query = uri.query().map(|query| format!("?{query}"));
+    let text = format!("{inside}{}", query.unwrap_or_default());
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = text.parse().ok();
+    Uri::from_parts(parts).ok()
+}

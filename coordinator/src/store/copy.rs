@@ -1,0 +1,142 @@
+//! Copying both stores between a data folder and PostgreSQL, byte for byte. All of it blocks.
+
+use std::ops::ControlFlow::Continue;
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+
+use super::disk_state::Tree;
+use super::error::Cause;
+use super::fjall_tables::FjallTables;
+use super::open::make;
+use super::owner::caught;
+use super::postgres::{PostgresTables, PostgresTree, Session};
+use super::record::state::{Write, commit_key, read_number};
+use super::tables::{END, Tables};
+use super::{CommitNo, DataDir, Entry, sled_state};
+
+/// Bytes of one write.
+const BATCH_BYTES: usize = 2 << 20;
+
+/// Why a copy ended early.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct CopyError(String);
+
+/// What one side holds.
+#[derive(Debug, Eq, PartialEq)]
+pub struct Contents {
+    /// Records of the state.
+    pub state: usize,
+    /// Records of the history; a block of results is one.
+    pub history: usize,
+    pub bytes: usize,
+    /// SHA-256 of all tables, keys and values, in hexadecimal.
+    pub digest: String,
+}
+
+/// Replaces what a database holds by a closed data folder; what both hold afterwards, the source first.
+pub fn into_database(folder: &DataDir, session: &Arc<Session>) -> Result<[Contents; 2], CopyError> {
+    let copied = caught(|| {
+        let (state, history) = of_folder(folder)?;
+        // An earlier copy may have been cut off.
+        let (left, tables) = of_database(session)?;
+        tables
+            .all()
+            .into_iter()
+            .try_for_each(|table| tables.drop_table(table))?;
+        copy_history(&history, &tables)?;
+        let commit = state.iter().find(|(key, _)| *key == commit_key());
+        let commit = commit.map(|(_, value)| read_number(value)).transpose();
+        let commit = CommitNo(commit.map_err(Cause::new)?.unwrap_or(0));
+        let removed = left.into_iter().map(|(key, _)| (key, None));
+        PostgresTree(Arc::clone(session))
+            .commit(removed.chain(writes(&state)).collect(), commit)?;
+        let copy = of_database(session)?;
+        Ok([contents(&state, &history)?, contents(&copy.0, &copy.1)?])
+    });
+    copied.map_err(|cause| CopyError(cause.to_string()))
+}
+
+/// Makes the stores of an empty data folder of a database; what both hold afterwards, the source first.
+pub fn into_folder(session: &Arc<Session>, folder: &DataDir) -> Result<[Contents; 2], CopyError> {
+    let copied = caught(|| {
+        let (state, history) = of_database(session)?;
+        make(&folder.history(), |at| {
+            copy_history(&history, &FjallTables::open(at)?)
+        })?;
+        make(&folder.state(), |at| {
+            sled_state::create_of(at, writes(&state).collect())
+        })?;
+        let copy = of_folder(folder)?;
+        Ok([contents(&state, &history)?, contents(&copy.0, &copy.1)?])
+    });
+    copied.map_err(|cause| CopyError(cause.to_string()))
+}
+
+fn of_folder(folder: &DataDir) -> Result<(Vec<Entry>, FjallTables), Cause> {
+    Ok((
+        sled_state::entries(&folder.state())?,
+        FjallTables::open(&folder.history())?,
+    ))
+}
+
+fn of_database(session: &Arc<Session>) -> Result<(Vec<Entry>, PostgresTables), Cause> {
+    Ok((
+        PostgresTree(Arc::clone(session)).entries()?,
+        PostgresTables::open(Arc::clone(session))?,
+    ))
+}
+
+fn writes(state: &[Entry]) -> impl Iterator<Item = Write> {
+    state.iter().cloned().map(|(key, value)| (key, Some(value)))
+}
+
+fn copy_history(from: &dyn Tables, to: &dyn Tables) -> Result<(), Cause> {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for table in from.all() {
+        from.scan(table, (&[], END), false, |key, value| {
+            if bytes >= BATCH_BYTES {
+                to.write(std::mem::take(&mut batch), true)?;
+                bytes = 0;
+            }
+            batch.push((table, key.to_vec(), Some(value.to_vec())));
+            bytes += key.len() + value.len();
+            Ok(Continue(()))
+        })?;
+    }
+    to.write(batch, true)
+}
+
+fn contents(state: &[Entry], history: &dyn Tables) -> Result<Contents, Cause> {
+    let (mut digest, mut records, mut bytes) = (Sha256::new(), 0, 0);
+    let mut add = |table: &str, key: &[u8], value: &[u8]| {
+        for part in [table.as_bytes(), key, value] {
+            digest.update((part.len() as u64).to_be_bytes());
+            digest.update(part);
+        }
+        records += 1;
+        bytes += key.len() + value.len();
+    };
+    for (key, value) in state {
+        add("state", key, value);
+    }
+    for table in history.all() {
+        let name = table.name();
+        history.scan(table, (&[], END), false, |key, value| {
+            add(&name, key, value);
+            Ok(Continue(()))
+        })?;
+    }
+    let digest = digest
+        .finalize()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    Ok(Contents {
+        state: state.len(),
+        history: records - state.len(),
+        bytes,
+        digest,
+    })
+}

@@ -1,0 +1,71 @@
+//! One term of a leader: whether it still lasts, for all tasks and threads that act on it.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::cluster::{Hold, Moment};
+use vigilmon_common::id::Epoch;
+use vigilmon_runtime::clock::SharedClock;
+
+/// See the module.
+pub struct Lease {
+    pub term: i64,
+    /// The epoch that began when the database last lost commits, if it ever did.
+    pub(super) epoch: Option<Epoch>,
+    hold: Mutex<Hold>,
+    clock: SharedClock,
+    ended: CancellationToken,
+}
+
+pub(super) fn moment(clock: &SharedClock) -> Moment {
+    Moment {
+        wall: clock.now(),
+        monotonic: clock.monotonic(),
+    }
+}
+
+impl Lease {
+    pub(super) fn new(term: i64, epoch: Option<Epoch>, sent: Moment, clock: SharedClock) -> Self {
+        Self {
+            term,
+            epoch,
+            hold: Mutex::new(Hold::taken(sent)),
+            clock,
+            ended: CancellationToken::new(),
+        }
+    }
+
+    /// Whether it lasts now. This reads the clocks, so it is true to a process that has just been woken.
+    #[must_use]
+    pub fn holds(&self) -> bool {
+        self.left().is_some()
+    }
+
+    /// Waits for its end.
+    pub async fn over(&self) {
+        while let Some(left) = self.left() {
+            self.ended
+                .run_until_cancelled(tokio::time::sleep(left))
+                .await;
+        }
+        self.end();
+    }
+
+    pub(super) fn end(&self) {
+        self.ended.cancel();
+    }
+
+    pub(super) fn renewed(&self, sent: Moment) {
+        self.hold().renewed(sent, moment(&self.clock));
+    }
+
+    fn left(&self) -> Option<Duration> {
+        let left = self.hold().left(moment(&self.clock));
+        left.filter(|_| !self.ended.is_cancelled())
+    }
+
+    fn hold(&self) -> MutexGuard<'_, Hold> {
+        self.hold.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,364 @@
+//! A coordinator among the others: its row, the lease, and noticing that the database lost commits.
+//!
+//! All of it goes over a connection of its own, so that no large write delays a renewal.
+//!
+//! # Lost commits
+//! An asynchronous standby that is promoted may lack commits that were acknowledged. Each coordinator
+//! remembers the newest claims that it saw. Whoever misses one ends the term and names a new epoch for the
+//! next: agents then send their last results again, and no cursor or notification key is used twice.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+use vigilmon_common::cluster::{
+    GONE_AFTER, Identity, LEASE, Listed, Member, RENEW_EVERY, StoredLease,
+};
+use vigilmon_common::id::Epoch;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::SharedClock;
+use vigilmon_runtime::random;
+
+use super::connection::Value::{Bytes, Int, Ints, Text};
+use super::connection::{Connection, Database, DatabaseError, Row, Value};
+use super::lease::{Lease, moment};
+use super::session::{Claim, RETRY_AFTER, SeenClaims, Session};
+use super::{DatabaseUrl, schema};
+
+/// How long a statement may take: a renewal that hangs leaves time for another.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What the database says of all coordinators.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub lease: StoredLease,
+    pub status: Status,
+    /// The fingerprint of the keys that belong to it; empty while it has none.
+    pub keys: Vec<u8>,
+    /// The token of `context.toml`, sealed; empty before the first leader.
+    pub context: Vec<u8>,
+    /// How many coordinators are not gone.
+    pub running: i64,
+}
+
+/// Whether coordinators may use a database.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Status {
+    Open,
+    /// A copy into it is under way, or was cut off.
+    Copying,
+    /// It was copied into a data folder.
+    Moved,
+}
+
+impl Status {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Open => "open",
+            Self::Copying => "copying",
+            Self::Moved => "moved",
+        }
+    }
+}
+
+/// See the module. Each call fails with what the database said, and none is tried again.
+pub struct Membership {
+    database: Arc<Database>,
+    connection: Mutex<Connection>,
+    seen: SeenClaims,
+    clock: SharedClock,
+}
+
+impl Membership {
+    #[must_use]
+    pub fn new(url: DatabaseUrl, clock: SharedClock) -> Self {
+        let database = Database::new(url);
+        Self {
+            connection: Mutex::new(database.connection()),
+            database,
+            seen: SeenClaims::default(),
+            clock,
+        }
+    }
+
+    /// Makes the tables where there are none; the address from which this machine reaches the database.
+    pub async fn prepare(&self) -> Result<IpAddr, DatabaseError> {
+        let mut connection = self.connection.lock().await;
+        schema::prepare(&mut connection).await?;
+        connection.connect().await
+    }
+
+    /// Whether the tables are there.
+    pub async fn is_prepared(&self) -> Result<bool, DatabaseError> {
+        schema::exists(&mut *self.connection.lock().await).await
+    }
+
+    /// Whether a coordinator or a copy has stored a state.
+    pub async fn has_state(&self) -> Result<bool, DatabaseError> {
+        let rows = self
+            .query("SELECT FROM vigilmon.state LIMIT 1", &[])
+            .await?;
+        Ok(!rows.is_empty())
+    }
+
+    /// How things stand.
+    pub async fn read(&self) -> Result<Cluster, DatabaseError> {
+        self.report_lost_commits().await?;
+        let sql = "SELECT l.term, name, address, until > now() AS held, format, status, keys, context,
+                   (SELECT count(*) FROM vigilmon.member WHERE seen > now() - $1 * interval '1 s') AS running,
+                   c.no, c.term AS claimed_in
+              FROM vigilmon.leader l, generate_series(0, 2) AS n, LATERAL
+                   (SELECT no, term FROM vigilmon.claim WHERE line = n ORDER BY no DESC LIMIT 1) c
+             WHERE id = 1 ORDER BY n";
+        let rows = self.query(sql, &[seconds(GONE_AFTER)]).await?;
+        let [row, _, _] = &rows[..] else {
+            let text =
+                "rows of vigilmon.leader or vigilmon.claim are missing; restore the whole schema";
+            return Err(DatabaseError::Refused(text.to_owned()));
+        };
+        for (line, row) in rows.iter().enumerate() {
+            self.seen.note(
+                line,
+                Claim {
+                    term: row.int("claimed_in"),
+                    no: row.int("no"),
+                },
+            );
+        }
+        let mut statuses = [Status::Open, Status::Copying].into_iter();
+        Ok(Cluster {
+            lease: StoredLease {
+                term: row.int("term"),
+                holder: row.is("held").then(|| identity(row)),
+                format: format(row),
+            },
+            status: statuses
+                .find(|one| one.as_str() == row.text("status"))
+                .unwrap_or(Status::Moved),
+            keys: row.bytes("keys").to_vec(),
+            context: row.bytes("context").to_vec(),
+            running: row.int("running"),
+        })
+    }
+
+    async fn report_lost_commits(&self) -> Result<(), DatabaseError> {
+        // A claim below all that are left was pruned, not lost. One of before the epoch is dealt with.
+        let sql = "UPDATE vigilmon.leader
+               SET epoch = $1, epoch_since = greatest(term, $4) + 1, name = '', until = 'epoch'
+             WHERE id = 1 AND EXISTS (
+                   SELECT FROM unnest($2, $3) WITH ORDINALITY AS seen (no, term, n), LATERAL
+                          (SELECT no, term FROM vigilmon.claim
+                            WHERE line = n - 1 AND no <= seen.no ORDER BY no DESC LIMIT 1) c
+                    WHERE seen.term >= epoch_since AND (c.no, c.term) <> (seen.no, seen.term))
+         RETURNING id";
+        let seen = self.seen.all();
+        let (numbers, terms): (Vec<_>, Vec<_>) =
+            seen.iter().map(|claim| (claim.no, claim.term)).unzip();
+        let newest = terms.iter().copied().max().unwrap_or_default();
+        let epoch = Epoch::new(self.clock.now(), random::bytes());
+        let values = [
+            Bytes(epoch.as_bytes()),
+            Ints(numbers),
+            Ints(terms),
+            Int(newest),
+        ];
+        if !self.query(sql, &values).await?.is_empty() {
+            tracing::error!(%epoch, "the database has lost commits; agents send their last results again");
+        }
+        Ok(())
+    }
+
+    /// Says that this coordinator runs, and since when in its role. Forgets those that are gone for a day.
+    pub async fn announce(&self, me: &Member, since: Time) -> Result<(), DatabaseError> {
+        let sql = "WITH forgotten AS (DELETE FROM vigilmon.member
+                    WHERE seen < now() - interval '1 day' AND (name, address) <> ($1, $2))
+            INSERT INTO vigilmon.member VALUES ($1, $2, $3, $4, $5, $6, $7, now())
+            ON CONFLICT (name, address) DO UPDATE
+               SET (version, format, settings, since_ms, clock_ms, seen) = ($3, $4, $5, $6, $7, now())";
+        let settings = serde_json::json!(me.settings).to_string();
+        let mut connection = self.connection.lock().await;
+        // The time that connecting takes is no error of the clock.
+        connection.connect().await?;
+        let values = [
+            Text(&me.identity.name),
+            Text(&me.identity.address),
+            Text(&me.version),
+            Int(me.format.into()),
+            Text(&settings),
+            Int(since.as_millis()),
+            Int(self.clock.now().as_millis()),
+        ];
+        connection.query(sql, &values, TIMEOUT).await.map(drop)
+    }
+
+    /// Says that this coordinator has ended in order.
+    pub async fn leave(&self, me: &Identity) -> Result<(), DatabaseError> {
+        let sql = "DELETE FROM vigilmon.member WHERE name = $1 AND address = $2";
+        self.query(sql, &[Text(&me.name), Text(&me.address)])
+            .await
+            .map(drop)
+    }
+
+    /// Makes these keys the database's, unless it has some.
+    pub async fn offer_keys(&self, fingerprint: &[u8]) -> Result<(), DatabaseError> {
+        let sql = "UPDATE vigilmon.leader SET keys = $1 WHERE keys = ''";
+        self.query(sql, &[Bytes(fingerprint)]).await.map(drop)
+    }
+
+    /// Takes the lease, unless somebody did since it was read. [`Self::keep`] must follow at once.
+    pub async fn take(
+        &self,
+        me: &Member,
+        read: &Cluster,
+    ) -> Result<Option<Arc<Lease>>, DatabaseError> {
+        // A term is a time, so that one which went with lost commits is not given out again.
+        let sql = "UPDATE vigilmon.leader
+               SET term = greatest(term + 1, epoch_since, (extract(epoch FROM now()) * 1000)::bigint),
+                   name = $1, address = $2, format = $3, until = now() + $4 * interval '1 s'
+             WHERE term = $5 AND status = $6 AND format <= $3 AND (until < now() OR (name, address) = ($1, $2))
+         RETURNING term, epoch";
+        let values = [
+            Text(&me.identity.name),
+            Text(&me.identity.address),
+            Int(me.format.into()),
+            seconds(LEASE),
+            Int(read.lease.term),
+            Text(read.status.as_str()),
+        ];
+        let sent = moment(&self.clock);
+        let rows = self.query(sql, &values).await?;
+        Ok(rows.first().map(|row| {
+            let epoch = row.bytes("epoch").try_into().ok().map(Epoch::from_bytes);
+            Arc::new(Lease::new(
+                row.int("term"),
+                epoch,
+                sent,
+                Arc::clone(&self.clock),
+            ))
+        }))
+    }
+
+    /// Renews a lease until it is over.
+    pub async fn keep(&self, lease: &Lease) {
+        let sql = "UPDATE vigilmon.leader SET until = now() + $2 * interval '1 s'
+                    WHERE term = $1 AND name <> '' RETURNING id";
+        let renew = async {
+            let mut pause = RENEW_EVERY;
+            loop {
+                sleep(pause).await;
+                let sent = moment(&self.clock);
+                match self.query(sql, &[Int(lease.term), seconds(LEASE)]).await {
+                    Ok(rows) if rows.is_empty() => return lease.end(),
+                    Ok(_) => {
+                        lease.renewed(sent);
+                        pause =
+                            (sent.monotonic + RENEW_EVERY).saturating_sub(self.clock.monotonic());
+                    }
+                    Err(error) => {
+                        if pause != RETRY_AFTER {
+                            tracing::warn!(%error, "lease not renewed");
+                        }
+                        pause = RETRY_AFTER;
+                    }
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = lease.over() => {}
+            () = renew => {}
+        }
+    }
+
+    /// Ends a term, so that another coordinator need not wait for its lease.
+    pub async fn release(&self, lease: &Lease) -> Result<(), DatabaseError> {
+        lease.end();
+        self.report_lost_commits().await?;
+        let sql = "UPDATE vigilmon.leader SET name = '', until = 'epoch' WHERE term = $1";
+        self.query(sql, &[Int(lease.term)]).await.map(drop)
+    }
+
+    /// Shuts former leaders out, and gives the connections of a term.
+    pub async fn session(&self, lease: Arc<Lease>) -> Result<Arc<Session>, DatabaseError> {
+        Session::seize(&self.database, lease, self.seen.clone())
+            .await
+            .map(Arc::new)
+    }
+
+    async fn query(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, DatabaseError> {
+        self.connection
+            .lock()
+            .await
+            .query(sql, values, TIMEOUT)
+            .await
+    }
+}
+
+/// What only the leader asks and changes.
+impl Session {
+    /// All coordinators, by name and address.
+    pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
+        let sql = "SELECT m.name, m.address, version, m.format, settings, since_ms, clock_ms,
+                   (m.name, m.address) = (l.name, l.address) AS leads,
+                   (extract(epoch FROM seen) * 1000)::bigint AS seen_ms,
+                   (extract(epoch FROM now()) * 1000)::bigint AS now_ms
+              FROM vigilmon.member m, vigilmon.leader l WHERE l.id = 1 ORDER BY 1, 2";
+        let listed = |row: &Row| {
+            let time = |column| Time::from_millis(row.int(column));
+            Listed {
+                member: Member {
+                    identity: identity(row),
+                    version: row.text("version").to_owned(),
+                    format: format(row),
+                    settings: serde_json::from_str(row.text("settings")).unwrap_or_default(),
+                },
+                leads: row.is("leads"),
+                since: time("since_ms"),
+                last_seen: time("seen_ms"),
+                silent_for: time("now_ms").since(time("seen_ms")),
+                clock_off: Duration::from_millis(row.int("clock_ms").abs_diff(row.int("seen_ms"))),
+            }
+        };
+        Ok(self.query(sql, &[]).await?.iter().map(listed).collect())
+    }
+
+    /// Leaves the token of `context.toml` for the others.
+    pub async fn share_context(&self, sealed: &[u8]) -> Result<(), DatabaseError> {
+        self.set("context", Bytes(sealed)).await
+    }
+
+    pub async fn set_status(&self, status: Status) -> Result<(), DatabaseError> {
+        self.set("status", Text(status.as_str())).await
+    }
+
+    /// Makes these keys the database's, in place of any others.
+    pub async fn set_keys(&self, fingerprint: &[u8]) -> Result<(), DatabaseError> {
+        self.set("keys", Bytes(fingerprint)).await
+    }
+
+    async fn set(&self, column: &str, value: Value<'_>) -> Result<(), DatabaseError> {
+        let sql = format!("UPDATE vigilmon.leader SET {column} = $2 WHERE term = $1 RETURNING id");
+        let rows = self.query(&sql, &[Int(self.lease().term), value]).await?;
+        if rows.is_empty() {
+            return Err(self.fail(DatabaseError::TermOver));
+        }
+        Ok(())
+    }
+}
+
+fn identity(row: &Row) -> Identity {
+    Identity {
+        name: row.text("name").to_owned(),
+        address: row.text("address").to_owned(),
+    }
+}
+
+fn format(row: &Row) -> u32 {
+    u32::try_from(row.int("format")).unwrap_or(u32::MAX)
+}
+
+fn seconds(span: Duration) -> Value<'static> {
+    Int(span.as_secs().cast_signed())
+}

@@ -1,0 +1,82 @@
+//! The tables, all in the schema `vigilmon`. Those of the history are made when they are first written.
+
+use std::time::Duration;
+
+use super::connection::{Connection, DatabaseError};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// One statement, so that all exists or nothing.
+const CREATE: &str = "DO $$ BEGIN
+    IF to_regnamespace('vigilmon') IS NULL THEN CREATE SCHEMA vigilmon; END IF;
+    IF to_regclass('vigilmon.leader') IS NOT NULL THEN RETURN; END IF;
+    CREATE TABLE vigilmon.leader (
+        id smallint PRIMARY KEY CHECK (id = 1),
+        term bigint NOT NULL DEFAULT 0,
+        name text NOT NULL DEFAULT '',
+        address text NOT NULL DEFAULT '',
+        until timestamptz NOT NULL DEFAULT 'epoch',
+        format bigint NOT NULL DEFAULT 0,
+        status text NOT NULL DEFAULT 'open',
+        keys bytea NOT NULL DEFAULT '',
+        context bytea NOT NULL DEFAULT '',
+        epoch bytea NOT NULL DEFAULT '',
+        epoch_since bigint NOT NULL DEFAULT 0);
+    CREATE TABLE vigilmon.claim (
+        line bigint, no bigint, term bigint NOT NULL, upto bigint NOT NULL, PRIMARY KEY (line, no));
+    CREATE TABLE vigilmon.member (
+        name text, address text, version text NOT NULL, format bigint NOT NULL, settings text NOT NULL,
+        since_ms bigint NOT NULL, clock_ms bigint NOT NULL, seen timestamptz NOT NULL,
+        PRIMARY KEY (name, address));
+    CREATE TABLE vigilmon.state (k bytea PRIMARY KEY, v bytea NOT NULL);
+    INSERT INTO vigilmon.leader (id) VALUES (1);
+    INSERT INTO vigilmon.claim VALUES (0, 0, 0, 0), (1, 0, 0, 0), (2, 0, 0, 0);
+EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table OR duplicate_object THEN
+    -- Another coordinator was faster.
+    NULL;
+END $$";
+
+/// The SQL that gives this role the rights that it lacks. It must own the tables, to drop old days.
+const MISSING_RIGHTS: &str = "
+    SELECT format('GRANT USAGE, CREATE ON SCHEMA vigilmon TO %I;', current_user) AS remedy
+      FROM pg_namespace WHERE nspname = 'vigilmon'
+       AND NOT (has_schema_privilege(oid, 'USAGE') AND has_schema_privilege(oid, 'CREATE'))
+    UNION ALL
+    SELECT format('ALTER TABLE vigilmon.%I OWNER TO %I;', tablename, current_user)
+      FROM pg_tables WHERE schemaname = 'vigilmon' AND NOT pg_has_role(tableowner, 'USAGE')";
+
+/// Checks the rights, and makes the tables unless they are there.
+pub(super) async fn prepare(connection: &mut Connection) -> Result<(), DatabaseError> {
+    let missing = connection.query(MISSING_RIGHTS, &[], TIMEOUT).await?;
+    if !missing.is_empty() {
+        let remedies: Vec<&str> = missing.iter().map(|row| row.text("remedy")).collect();
+        let remedies = remedies.join("\n  ");
+        return Err(DatabaseError::Refused(format!(
+            "this role lacks rights in the schema vigilmon; run:\n  {remedies}"
+        )));
+    }
+    connection.query(CREATE, &[], TIMEOUT).await.map(drop)
+}
+
+pub(super) async fn exists(connection: &mut Connection) -> Result<bool, DatabaseError> {
+    let sql = "SELECT FROM pg_tables WHERE schemaname = 'vigilmon' AND tablename = 'leader'";
+    Ok(!connection.query(sql, &[], TIMEOUT).await?.is_empty())
+}
+
+/// Values are compact already: to compress them would cost the database CPU for little.
+pub(super) fn create_history(table: &str) -> String {
+    format!(
+        "DO $$ BEGIN
+            CREATE TABLE vigilmon.{table} (k bytea PRIMARY KEY, v bytea NOT NULL) WITH (toast_tuple_target = 8160);
+            ALTER TABLE vigilmon.{table} ALTER v SET STORAGE EXTERNAL;
+        EXCEPTION WHEN unique_violation OR duplicate_table OR duplicate_object THEN NULL;
+        END $$"
+    )
+}
+
+/// Gives up soon: while it waits behind a `pg_dump`, all readers wait behind it.
+pub(super) fn drop_history(table: &str) -> String {
+    format!(
+        "DO $$ BEGIN SET LOCAL lock_timeout = '2s'; DROP TABLE IF EXISTS vigilmon.{table}; END $$"
+    )
+}

@@ -1,0 +1,301 @@
+//! The connections of one term, and the fencing of its writes.
+//!
+//! Every write is one statement, so a process that is stopped holds no lock. It inserts the next number of
+//! a log, its *claim*, together with the data. A new leader claims the next number before it reads.
+//!
+//! | answer to a write             | meaning                                            |
+//! |-------------------------------|----------------------------------------------------|
+//! | a row                         | committed                                          |
+//! | number taken, by this term    | committed before the connection broke              |
+//! | number taken, by another term | another coordinator leads; nothing was written     |
+//! | no row                        | the claim before it is gone: the database lost it  |
+//!
+//! Claims are inserted rows, not a counter: behind a `pg_dump` a row gets slower with each update.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::{Mutex, Semaphore};
+use vigilmon_common::cluster::HOLD;
+use vigilmon_runtime::clock::Stopwatch;
+
+use super::Lease;
+use super::connection::Value::{Bytes, Int, List, Text};
+use super::connection::{Connection, Database, DatabaseError, Row, UNIQUE_VIOLATION, Value};
+use crate::store::error::Cause;
+
+/// Connections for reading; with one for each line and that of the lease they are eight.
+const READERS: usize = 4;
+/// How long a statement may take at first: a server that died says nothing. Doubled with each attempt,
+/// so that a large one gets through.
+const TIMEOUT_FIRST: Duration = Duration::from_secs(5);
+const TIMEOUT_MAX: Duration = Duration::from_secs(40);
+/// Between two attempts.
+pub(super) const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// Claims of a line that are kept at least.
+const CLAIMS_KEPT: i64 = 1000;
+
+/// A log of claims. Writes of different lines do not wait for each other.
+#[derive(Clone, Copy)]
+pub(super) enum Line {
+    State,
+    History,
+    /// Sealing and summarising: large, and nobody waits for them.
+    Background,
+}
+
+#[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) struct Claim {
+    pub(super) term: i64,
+    pub(super) no: i64,
+}
+
+/// The newest claim of each line that this process has made or read.
+#[derive(Clone, Default)]
+pub(super) struct SeenClaims(Arc<std::sync::Mutex<[Claim; 3]>>);
+
+impl SeenClaims {
+    pub(super) fn note(&self, line: usize, claim: Claim) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all[line] = all[line].max(claim);
+    }
+
+    pub(super) fn all(&self) -> [Claim; 3] {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The new values of one table by key; `None` removes. A map, since `ON CONFLICT` refuses a key twice.
+pub(super) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
+/// See the module.
+pub struct Session {
+    lease: Arc<Lease>,
+    writers: [Mutex<Writer>; 3],
+    readers: [Mutex<Connection>; READERS],
+    free_readers: Semaphore,
+    seen: SeenClaims,
+    runtime: Handle,
+}
+
+struct Writer {
+    connection: Connection,
+    /// The number of the last claim.
+    no: i64,
+    /// What was stored with it.
+    upto: i64,
+}
+
+impl Session {
+    /// Claims the next number of each line: from then on no former leader can write.
+    pub(super) async fn seize(
+        database: &Arc<Database>,
+        lease: Arc<Lease>,
+        seen: SeenClaims,
+    ) -> Result<Self, DatabaseError> {
+        let writer = |_| {
+            Mutex::new(Writer {
+                connection: database.connection(),
+                no: 0,
+                upto: 0,
+            })
+        };
+        let session = Self {
+            lease,
+            writers: std::array::from_fn(writer),
+            readers: std::array::from_fn(|_| Mutex::new(database.connection())),
+            free_readers: Semaphore::new(READERS),
+            seen,
+            runtime: Handle::current(),
+        };
+        let sql = "INSERT INTO vigilmon.claim SELECT line, no + 1, $2, upto
+              FROM (SELECT * FROM vigilmon.claim WHERE line = $1 ORDER BY no DESC LIMIT 1) AS newest
+             WHERE term <= $2 RETURNING no, upto";
+        for (line, writer) in (0..).zip(&session.writers) {
+            let mut writer = writer.lock().await;
+            let values = [Int(line), Int(session.lease.term)];
+            let rows = loop {
+                match session.retried(&mut writer.connection, sql, &values).await {
+                    // The former leader has written once more.
+                    Err(error) if error.is(UNIQUE_VIOLATION) => {}
+                    other => break other.map_err(|error| session.fail(error))?,
+                }
+            };
+            let row = rows
+                .first()
+                .ok_or_else(|| session.fail(DatabaseError::TermOver))?;
+            (writer.no, writer.upto) = (row.int("no"), row.int("upto"));
+        }
+        Ok(session)
+    }
+
+    pub(super) fn lease(&self) -> &Lease {
+        &self.lease
+    }
+
+    /// Ends the term: memory may be ahead of the database.
+    pub(super) fn fail(&self, error: DatabaseError) -> DatabaseError {
+        self.lease.end();
+        error
+    }
+
+    /// Waits for a call on a thread of the stores. Its failure ends the term.
+    pub(super) fn wait<T>(
+        &self,
+        call: impl Future<Output = Result<T, DatabaseError>>,
+    ) -> Result<T, Cause> {
+        self.runtime
+            .block_on(call)
+            .map_err(|error| Cause::new(self.fail(error)))
+    }
+
+    /// Runs a statement that needs no fencing and may run twice.
+    pub(super) async fn query(
+        &self,
+        sql: &str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, DatabaseError> {
+        let _permit = self.free_readers.acquire().await;
+        // The first that is free, so that further ones connect only under load.
+        let mut connection = match self
+            .readers
+            .iter()
+            .find_map(|reader| reader.try_lock().ok())
+        {
+            Some(free) => free,
+            None => self.readers[0].lock().await,
+        };
+        self.retried(&mut connection, sql, values).await
+    }
+
+    /// Bytes of the tables whose names begin so. Blocks.
+    pub(super) fn size(&self, prefix: &str) -> Result<u64, Cause> {
+        let sql = "SELECT coalesce(pg_total_relation_size(oid), 0) AS size FROM pg_class
+             WHERE relnamespace = 'vigilmon'::regnamespace AND relkind = 'r' AND starts_with(relname, $1)";
+        let rows = self.wait(self.query(sql, &[Text(prefix)]))?;
+        Ok(rows.iter().map(|row| row.int("size").unsigned_abs()).sum())
+    }
+
+    /// A single value. Blocks.
+    pub(super) fn get(&self, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
+        let sql = format!("SELECT v FROM vigilmon.{table} WHERE k = $1");
+        let rows = self.wait(self.query(&sql, &[Bytes(key)]))?;
+        Ok(rows.first().map(|row| row.bytes("v").to_vec()))
+    }
+
+    /// The number that was stored with the last claim of a line. Blocks.
+    pub(super) fn upto(&self, line: Line) -> i64 {
+        self.writers[line as usize].blocking_lock().upto
+    }
+
+    /// Changes tables, all or none, unless another coordinator has taken over.
+    pub(super) async fn write(
+        &self,
+        line: Line,
+        upto: i64,
+        tables: &[(String, &Changes)],
+    ) -> Result<(), DatabaseError> {
+        let mut writer = self.writers[line as usize].lock().await;
+        let claim = Claim {
+            term: self.lease.term,
+            no: writer.no + 1,
+        };
+        let mut values = vec![Int(line as i64), Int(claim.no), Int(claim.term), Int(upto)];
+        let sql = statement(tables, &mut values);
+        let claimed = match self.retried(&mut writer.connection, &sql, &values).await {
+            Err(error) if error.is(UNIQUE_VIOLATION) => {
+                let ours = "SELECT FROM vigilmon.claim WHERE line = $1 AND no = $2 AND term = $3";
+                self.retried(&mut writer.connection, ours, &values[..3])
+                    .await?
+            }
+            other => other?,
+        };
+        if claimed.is_empty() {
+            return Err(DatabaseError::TermOver);
+        }
+        (writer.no, writer.upto) = (claim.no, upto);
+        self.seen.note(line as usize, claim);
+        if claim.no % CLAIMS_KEPT == 0 {
+            let prune = "DELETE FROM vigilmon.claim WHERE line = $1 AND no < $2";
+            let values = [Int(line as i64), Int(claim.no - CLAIMS_KEPT)];
+            self.retried(&mut writer.connection, prune, &values).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a statement until it is answered. The term ends where it never is.
+    async fn retried(
+        &self,
+        connection: &mut Connection,
+        sql: &str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, DatabaseError> {
+        let mut within = TIMEOUT_FIRST;
+        let mut failing = None;
+        loop {
+            let answer = tokio::select! {
+                biased;
+                () = self.lease.over() => return Err(DatabaseError::TermOver),
+                answer = connection.query(sql, values, within) => answer,
+            };
+            match answer {
+                Ok(_) | Err(DatabaseError::Statement { .. }) => return answer,
+                Err(DatabaseError::Timeout) if within < TIMEOUT_MAX => within *= 2,
+                Err(DatabaseError::Unavailable(_))
+                    if failing.get_or_insert_with(Stopwatch::start).elapsed() < HOLD =>
+                {
+                    tokio::time::sleep(RETRY_AFTER).await;
+                }
+                Err(error) => return Err(self.fail(error)),
+            }
+        }
+    }
+}
+
+/// A fenced write. `values` has line, number, term and `upto` of the claim, and gets the data.
+fn statement<'a>(tables: &[(String, &'a Changes)], values: &mut Vec<Value<'a>>) -> String {
+    let mut sql =
+        "WITH claimed AS (INSERT INTO vigilmon.claim SELECT line, $2, term, $4 FROM vigilmon.claim
+         WHERE line = $1 AND no = $2 - 1 AND term = $3 RETURNING no)"
+            .to_owned();
+    let mut bind = |value| {
+        values.push(value);
+        format!("${}", values.len())
+    };
+    for (table, changes) in tables {
+        let (mut keys, mut new, mut removed) = (Vec::new(), Vec::new(), Vec::new());
+        for (key, value) in *changes {
+            match value {
+                Some(value) => {
+                    keys.push(key.as_slice());
+                    new.push(value.as_slice());
+                }
+                None => removed.push(key.as_slice()),
+            }
+        }
+        if !keys.is_empty() {
+            let rows = match keys[..] {
+                // A group of results, the commonest write: the database plans this faster.
+                [key] => format!("{}, {} FROM claimed", bind(Bytes(key)), bind(Bytes(new[0]))),
+                _ => format!(
+                    "unnest({}), unnest({}) FROM claimed",
+                    bind(List(keys)),
+                    bind(List(new))
+                ),
+            };
+            sql += &format!(
+                ", put_{table} AS (INSERT INTO vigilmon.{table} SELECT {rows}
+                    ON CONFLICT (k) DO UPDATE SET v = excluded.v)"
+            );
+        }
+        if !removed.is_empty() {
+            let keys = bind(List(removed));
+            sql += &format!(
+                ", remove_{table} AS (DELETE FROM vigilmon.{table} USING claimed WHERE k = ANY({keys}))"
+            );
+        }
+    }
+    sql + " SELECT FROM claimed"
+}

@@ -1,0 +1,82 @@
+//! The state as one table. The number of its newest commit stands in the claim: as a row of the table
+//! every commit would update it.
+
+use std::sync::Arc;
+
+use super::connection::Value::{Bytes, Int};
+use super::connection::{Row, Value};
+use super::session::{Changes, Line, Session};
+use crate::store::disk_state::Tree;
+use crate::store::error::Cause;
+use crate::store::record::state::{
+    Write, applied_key, commit_key, number, pending_prefix, read_number,
+};
+use crate::store::tables::END;
+use crate::store::{CommitNo, Entry, HistoryNo};
+
+const TABLE: &str = "state";
+
+/// See the module.
+pub(in crate::store) struct PostgresTree(pub(in crate::store) Arc<Session>);
+
+impl PostgresTree {
+    pub(super) fn last_commit(&self) -> CommitNo {
+        CommitNo(self.0.upto(Line::State).cast_unsigned())
+    }
+
+    pub(super) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
+        self.0.get(TABLE, key)
+    }
+
+    /// Up to which group results were applied.
+    pub(super) fn applied(&self) -> Result<HistoryNo, Cause> {
+        let applied = self.get(&applied_key())?.map(|value| read_number(&value));
+        Ok(HistoryNo(
+            applied.transpose().map_err(Cause::new)?.unwrap_or(0),
+        ))
+    }
+
+    fn select(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Entry>, Cause> {
+        let rows = self.0.wait(self.0.query(sql, values))?;
+        let entry = |row: Row| (row.bytes("k").to_vec(), row.bytes("v").to_vec());
+        Ok(rows.into_iter().map(entry).collect())
+    }
+}
+
+impl Tree for PostgresTree {
+    fn commit(&mut self, writes: Vec<Write>, last: CommitNo) -> Result<(), Cause> {
+        let mut changes = Changes::new();
+        changes.extend(writes);
+        changes.remove(&commit_key());
+        let tables = [(TABLE.to_owned(), &changes)];
+        self.0
+            .wait(self.0.write(Line::State, last.0.cast_signed(), &tables))
+    }
+
+    fn entries(&self) -> Result<Vec<Entry>, Cause> {
+        let mut entries = self.select("SELECT k, v FROM vigilmon.state", &[])?;
+        if let CommitNo(commit @ 1..) = self.last_commit() {
+            entries.push((commit_key(), number(commit)));
+        }
+        entries.sort_unstable();
+        Ok(entries)
+    }
+
+    fn pending(&self, limit: usize) -> Result<Vec<Entry>, Cause> {
+        let from = pending_prefix();
+        let to = [&from, END].concat();
+        let sql = "SELECT k, v FROM vigilmon.state WHERE k >= $1 AND k < $2 ORDER BY k LIMIT $3";
+        self.select(
+            sql,
+            &[
+                Bytes(&from),
+                Bytes(&to),
+                Int(limit.try_into().unwrap_or(i64::MAX)),
+            ],
+        )
+    }
+
+    fn size(&self) -> Result<u64, Cause> {
+        self.0.size(TABLE)
+    }
+}

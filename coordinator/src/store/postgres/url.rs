@@ -1,0 +1,263 @@
+//! The URL of a database, as libpq reads it and providers hand it out.
+//!
+//! Problems never quote the user, a host, a port or the database: in a mistyped URL any of them may be a
+//! part of the password.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use percent_encoding::percent_decode_str;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::Secret;
+
+use super::tls::{self, Demand, Tls};
+
+const PORT: u16 = 5432;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const SHAPE: &str = "write postgres://USER:PASSWORD@HOST:PORT/DATABASE";
+
+/// The parameters, each with the words that it takes; none: any text.
+const PARAMETERS: [(&str, &[&str]); 15] = [
+    (
+        "sslmode",
+        &[
+            "disable",
+            "allow",
+            "prefer",
+            "require",
+            "verify-ca",
+            "verify-full",
+        ],
+    ),
+    ("sslrootcert", &[]),
+    ("sslcert", &[]),
+    ("sslkey", &[]),
+    ("channel_binding", &["disable", "prefer", "require"]),
+    ("host", &[]),
+    ("port", &[]),
+    ("user", &[]),
+    ("password", &[]),
+    ("dbname", &[]),
+    ("connect_timeout", &[]),
+    ("application_name", &[]),
+    ("options", &[]),
+    // These two ask for what is done anyway: a server that writes, and no named statements.
+    ("target_session_attrs", &["any", "read-write", "primary"]),
+    ("pgbouncer", &["true", "false"]),
+];
+
+/// Where a database is and how to get in. Neither `Display` nor `Debug` shows the password.
+#[derive(Clone, Debug)]
+pub struct DatabaseUrl {
+    pub(super) servers: Vec<Server>,
+    pub(super) user: Option<String>,
+    pub(super) password: Option<Secret>,
+    pub(super) database: Option<String>,
+    pub(super) application_name: String,
+    pub(super) options: Option<String>,
+    pub(super) channel_binding: Demand,
+    pub(super) connect_timeout: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Server {
+    /// A name, an address, or the folder of a Unix socket.
+    pub(super) host: String,
+    pub(super) port: u16,
+    pub(super) tls: Tls,
+}
+
+impl DatabaseUrl {
+    /// Reads a URL and the files that it names; problems are of `place`.
+    ///
+    /// # Errors
+    /// All that is wrong with it.
+    pub fn parse(text: &str, place: &str) -> Result<Self, Problems> {
+        let mut problems = Problems::none();
+        let text = text.trim().trim_matches(['"', '\'']);
+        let (scheme, rest) = text.split_once("://").unwrap_or_default();
+        if !["postgres", "postgresql"].contains(&scheme.to_ascii_lowercase().as_str()) {
+            problems.add(
+                place,
+                "begins with neither postgres:// nor postgresql://",
+                SHAPE,
+            );
+            return Err(problems);
+        }
+        let (credentials, rest) = split_credentials(rest);
+        let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
+        let mut given = parameters(query, place, &mut problems);
+        for (name, part) in [
+            ("user", user),
+            ("password", password),
+            ("host", hosts),
+            ("dbname", database),
+        ] {
+            given.entry(name).or_insert_with(|| decoded(part));
+        }
+        let get = |name| {
+            given
+                .get(name)
+                .map(String::as_str)
+                .filter(|value| !value.is_empty())
+        };
+
+        let files = tls::Files::read(
+            get("sslrootcert"),
+            get("sslcert"),
+            get("sslkey"),
+            place,
+            &mut problems,
+        );
+        let mut ports = get("port").unwrap_or_default().split(',').cycle();
+        let mut servers = Vec::new();
+        for one in get("host").unwrap_or_default().split(',') {
+            let server = host_and_port(one.trim(), ports.next().unwrap_or_default());
+            match server {
+                Ok((host, port)) => {
+                    let tls = files.tls(ssl_mode(get("sslmode"), &host));
+                    servers.push(Server { host, port, tls });
+                }
+                Err(message) => problems.add(place, message, SHAPE),
+            }
+        }
+        let connect_timeout = match get("connect_timeout").map(str::parse::<u16>) {
+            None | Some(Ok(0)) => CONNECT_TIMEOUT,
+            Some(Ok(seconds)) => Duration::from_secs(seconds.into()),
+            Some(Err(_)) => {
+                problems.add(
+                    place,
+                    "connect_timeout is no number of seconds",
+                    "write connect_timeout=10",
+                );
+                CONNECT_TIMEOUT
+            }
+        };
+        problems.or(Self {
+            servers,
+            user: get("user").map(str::to_owned),
+            password: get("password").map(Secret::new),
+            database: get("dbname").or(get("user")).map(str::to_owned),
+            application_name: get("application_name").unwrap_or("vigilmon").to_owned(),
+            options: get("options").map(str::to_owned),
+            channel_binding: Demand::of(get("channel_binding").unwrap_or("prefer")),
+            connect_timeout,
+        })
+    }
+
+    /// The role and the database as SQL names them, for remedies.
+    pub(super) fn sql_names(&self) -> [String; 2] {
+        let quoted = |name: &String| format!("\"{}\"", name.replace('"', "\"\""));
+        [&self.user, &self.database].map(|name| name.as_ref().map_or("NAME".to_owned(), quoted))
+    }
+}
+
+impl fmt::Display for DatabaseUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let shown = |Server { host, port, .. }: &Server| match host.contains(':') {
+            true => format!("[{host}]:{port}"),
+            false => format!("{}:{port}", host.replace('/', "%2F")),
+        };
+        let servers: Vec<String> = self.servers.iter().map(shown).collect();
+        let database = self.database.as_deref().unwrap_or_default();
+        write!(f, "postgres://{}/{database}", servers.join(","))
+    }
+}
+
+/// Splits at the last `@` before the parameters, so that a password may have `@ / ? #` unescaped.
+fn split_credentials(text: &str) -> (&str, &str) {
+    let query = PARAMETERS
+        .iter()
+        .flat_map(|(name, _)| [format!("?{name}="), format!("&{name}=")]);
+    let query = query.filter_map(|start| text.find(&start)).min();
+    match text[..query.unwrap_or(text.len())].rfind('@') {
+        Some(at) => (&text[..at], &text[at + 1..]),
+        None => ("", text),
+    }
+}
+
+fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'static str, String> {
+    let mut given = BTreeMap::new();
+    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+        let Some((name, value)) = pair.split_once('=') else {
+            problems.add(
+                place,
+                "has a parameter without a value",
+                "write NAME=VALUE, and %26 for & in a value",
+            );
+            continue;
+        };
+        let Some((name, words)) = PARAMETERS.into_iter().find(|(known, _)| *known == name) else {
+            let known = PARAMETERS.map(|(name, _)| name).join(", ");
+            problems.add(
+                place,
+                format!("parameter `{name}` is not known"),
+                format!("leave it out; known are {known}"),
+            );
+            continue;
+        };
+        let value = decoded(value);
+        if words.is_empty() {
+            given.insert(name, value);
+        } else if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(&value)) {
+            given.insert(name, (*word).to_owned());
+        } else {
+            // What follows a wrong separator may be the password.
+            let word = value.split(['?', ';', ' ', '=']).next().unwrap_or_default();
+            let more = if word.len() < value.len() { "…" } else { "" };
+            problems.add(
+                place,
+                format!("`{word}{more}` is no value of {name}"),
+                format!("use one of {}", words.join(", ")),
+            );
+        }
+    }
+    given
+}
+
+fn host_and_port(text: &str, default_port: &str) -> Result<(String, u16), &'static str> {
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port))
+            if !text.starts_with('/') && (host.ends_with(']') || !host.contains(':')) =>
+        {
+            (host, port)
+        }
+        _ => (text, default_port),
+    };
+    let host = host.trim_matches(['[', ']']);
+    let is_name = !host.is_empty()
+        && host
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    if !(is_name || host.starts_with('/') || host.parse::<IpAddr>().is_ok()) {
+        return Err("has a host that is neither a name, an address nor the folder of a socket");
+    }
+    match port.parse() {
+        _ if port.is_empty() => Ok((host.to_owned(), PORT)),
+        Ok(port @ 1..) => Ok((host.to_owned(), port)),
+        _ => Err("has a port that is no number from 1 to 65535"),
+    }
+}
+
+/// Unlike libpq, this verifies by default whatever leaves the machine.
+fn ssl_mode<'a>(given: Option<&'a str>, host: &str) -> &'a str {
+    let is_loopback = host.eq_ignore_ascii_case("localhost")
+        || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    match given {
+        _ if host.starts_with('/') => "disable",
+        Some(mode) => mode,
+        None if is_loopback => "prefer",
+        None => "verify-full",
+    }
+}
+
+fn decoded(text: &str) -> String {
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,80 @@
+//! URLs as people paste them.
+
+use proptest::prelude::*;
+
+use super::*;
+
+fn parse(text: &str) -> Result<DatabaseUrl, String> {
+    DatabaseUrl::parse(text, "--store").map_err(|problems| problems.to_string())
+}
+
+#[test]
+fn urls_are_read_as_providers_write_them() {
+    for (given, read) in [
+        ("postgres://u:p@db/app", "db:5432/app"),
+        (" 'PostgreSQL://u:p@db'\r\n", "db:5432/u"),
+        (
+            "postgres://u:p@a:1,[::1]:2,[::2],c/app?target_session_attrs=read-write",
+            "a:1,[::1]:2,[::2]:5432,c:5432/app",
+        ),
+        (
+            "postgresql://u:p@db/app?sslmode=Require&channel_binding=require&options=endpoint%3Da",
+            "db:5432/app",
+        ),
+        ("postgres://db/app?user=u@server&password=p", "db:5432/app"),
+        ("postgres://u:p@/app?host=a,b&port=1,2", "a:1,b:2/app"),
+        (
+            "postgres://u:p@/app?host=/cloudsql/a:b",
+            "[/cloudsql/a:b]:5432/app",
+        ),
+        (
+            "postgres://u:%70@%2Frun%2Fpostgresql/app",
+            "%2Frun%2Fpostgresql:5432/app",
+        ),
+    ] {
+        let url = parse(given).unwrap();
+        assert_eq!(url.to_string(), format!("postgres://{read}"));
+        assert_eq!(url.password.unwrap().expose(), "p", "{given}");
+    }
+}
+
+#[test]
+fn without_sslmode_only_this_machine_goes_unverified() {
+    for host in ["db.internal", "10.0.0.5", "localhost.example.org"] {
+        assert_eq!(ssl_mode(None, host), "verify-full");
+    }
+    for host in ["localhost", "127.0.0.2", "::1"] {
+        assert_eq!(ssl_mode(None, host), "prefer");
+    }
+}
+
+#[test]
+fn all_problems_are_named_and_no_password() {
+    let said =
+        parse("postgres://u:hunter2@db:0/app?sslmode=on&pool=5&sslrootcert=none.pem").unwrap_err();
+    for part in ["port", "`on`", "`pool`", "none.pem"] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    for wrong in [
+        "mysql://u:hunter2@db/app",
+        "host=db password=hunter2",
+        "postgres://u:hunter2/app",
+        "postgres://u:hunter2.db:5432/app",
+        "postgres://db/app?password=a&hunter2",
+        "postgres://db/app?sslmode=require;password=hunter2",
+    ] {
+        assert!(!parse(wrong).unwrap_err().contains("hunter2"), "{wrong}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_password_needs_no_escapes_and_is_never_shown(odd in "[@/?#:&=,ä \\[\\]]{0,8}") {
+        let password = format!("hunter2{odd}hunter2");
+        let url = parse(&format!("postgres://u:{password}@localhost/app?sslmode=disable")).unwrap();
+        let shown = format!("{url} {url:?}");
+        prop_assert!(!shown.contains("hunter2"));
+        let read = url.password.unwrap();
+        prop_assert_eq!(read.expose(), password);
+    }
+}

@@ -1,0 +1,205 @@
+//! PostgreSQL beside the embedded stores, forwarded pings beside direct ones, and the time of a take-over.
+
+use std::fs;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use vigilmon_tests::authority::Authority;
+use vigilmon_tests::background::wait_for;
+use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::postgres::{self, Postgres};
+use vigilmon_tests::target::Target;
+use vigilmon_tests::up::{Options, Up, launch_in};
+use vigilmon_tests::{background, ports, wait};
+
+use crate::results::Agent;
+use crate::usage::{cpu, cpu_with_children};
+use crate::{alerts, apply};
+
+const RESULTS_A_SECOND: u64 = 10_000;
+const SPAN: Duration = Duration::from_secs(20);
+const PINGS: u32 = 10_000;
+const WITHIN: Duration = Duration::from_secs(60);
+
+pub(crate) fn print() {
+    println!("\ncoordinators on PostgreSQL:");
+    results();
+    pings();
+    take_over();
+    let postgres = database();
+    let [embedded, shared] = [
+        Options::new(),
+        Options::new().args(&["--store", &postgres.url()]),
+    ]
+    .map(|options| {
+        let [mut times, _] = alerts::measure(&options);
+        times.sort();
+        times[times.len() / 2]
+    });
+    let ratio = shared.div_duration_f64(embedded);
+    println!(
+        "  first failing answer to webhook, median: {shared:.1?}, embedded {embedded:.1?}: {ratio:.2}   (target <= 2)"
+    );
+}
+
+fn database() -> Postgres {
+    Postgres::start_with(|_| "fsync = on".to_owned())
+}
+
+fn results() {
+    let postgres = database();
+    let options = [
+        Options::coordinator(),
+        Options::coordinator().args(&["--store", &postgres.url()]),
+    ];
+    let [(embedded, _), (shared, of_database)] = options.map(|options| {
+        let mut up = Up::start(&options);
+        let mut agent = wait_for(Agent::of(&up));
+        let before = (cpu(up.process().id()), cpu_with_children(postgres.id()));
+        let acked = wait_for(agent.run(RESULTS_A_SECOND, SPAN)) as f64;
+        (
+            acked / (cpu(up.process().id()) - before.0),
+            cpu_with_children(postgres.id()) - before.1,
+        )
+    });
+    let ratio = shared / embedded;
+    println!(
+        "  results per CPU-second at {RESULTS_A_SECOND}/s: {shared:.0}, embedded {embedded:.0}: {ratio:.2}   (target >= 0.8)"
+    );
+
+    // As many rows of the median size at the same pace, by unnamed statements too.
+    let groups: u64 = postgres
+        .sql("SELECT count(*) FROM vigilmon.history_log")
+        .parse()
+        .expect("it is a number");
+    let group = postgres.sql(&format!(
+        "SELECT v FROM vigilmon.history_log ORDER BY length(v) OFFSET {} LIMIT 1",
+        groups / 2
+    ));
+    postgres.sql("CREATE TABLE bare (k bigserial PRIMARY KEY, v bytea)");
+    let script = tempfile::NamedTempFile::new().expect("a file can be made");
+    fs::write(&script, "INSERT INTO bare (v) VALUES (:v)").expect("the file is ours");
+    let before = cpu_with_children(postgres.id());
+    let mut pgbench = Command::new(postgres::programs().join("pgbench"));
+    pgbench.args([
+        "-nMextended",
+        &format!("-t{groups}"),
+        &format!("-R{}", groups / SPAN.as_secs()),
+        &format!("-Dv={group}"),
+        "-f",
+    ]);
+    let done = pgbench
+        .arg(script.path())
+        .arg(postgres.url())
+        .output()
+        .expect("pgbench can be started");
+    assert!(done.status.success(), "{done:?}");
+    let bare = cpu_with_children(postgres.id()) - before;
+    let ratio = of_database / bare;
+    println!(
+        "  CPU of the database for {groups} groups: {of_database:.2} s, bare INSERTs {bare:.2} s: {ratio:.2}   (target <= 2)"
+    );
+}
+
+/// Each ping by a connection and a full handshake of its own, 32 at once.
+fn pings() {
+    let (postgres, shared) = (
+        database(),
+        tempfile::tempdir().expect("a folder can be made"),
+    );
+    let [cert, key] = Authority::new()
+        .issue(shared.path(), |_| {})
+        .map(|file| file.display().to_string());
+    let nodes = [(); 2].map(|()| {
+        let folder = tempfile::tempdir().expect("a folder can be made");
+        let [http, metrics] = [(); 2].map(|()| format!("127.0.0.1:{}", ports::free()));
+        let options = Options::coordinator()
+            .args(&[
+                "--store",
+                &postgres.url(),
+                "--keys",
+                &shared.path().to_string_lossy(),
+            ])
+            .args(&[
+                "--http",
+                &http,
+                "--metrics",
+                &metrics,
+                "--http-tls-cert-file",
+                &cert,
+                "--http-tls-key-file",
+                &key,
+            ]);
+        let process = launch_in(folder.path(), &options);
+        wait::until_true("it is ready", WITHIN, || {
+            background::get(&format!("http://{metrics}/health/ready"))
+                .is_some_and(|answer| answer.status == 200)
+        });
+        (process, http, folder)
+    });
+    let (leader, at_leader, folder) = &nodes[0];
+    let cli =
+        vigilmon_tests::cli::Cli::new(&folder.path().join("data/context.toml"), folder.path());
+    let url = cli.ok(&["heartbeat", "add", "job", "--every", "1h"]);
+    let [direct, forwarded] = nodes.each_ref().map(|(_, http, _)| {
+        let before = cpu(leader.id());
+        let mut curl = Command::new("curl");
+        curl.args([
+            "-skZ",
+            "--parallel-max",
+            "32",
+            "--parallel-immediate",
+            "--http1.1",
+            "--no-sessionid",
+            "-HConnection: close",
+        ]);
+        let done = curl
+            .arg(format!(
+                "{}?n=[1-{PINGS}]",
+                url.trim().replace(at_leader, http)
+            ))
+            .output();
+        assert!(done.expect("curl can be started").stdout == b"OK".repeat(PINGS as usize));
+        (cpu(leader.id()) - before) * 1e6 / f64::from(PINGS)
+    });
+    let ratio = forwarded / direct;
+    println!(
+        "  CPU of the leader for an HTTPS ping: forwarded {forwarded:.0} µs, direct {direct:.0} µs: {ratio:.2}   (target <= 0.5)"
+    );
+}
+
+/// From the signal until another coordinator leads and has all agents.
+fn take_over() {
+    let (postgres, target) = (database(), Target::start());
+    let mut cluster = Cluster::start(&postgres.url(), 3);
+    let agents = cluster.agents();
+    fs::write(
+        cluster.nodes[0].folder().join("all.yaml"),
+        apply::monitors(&target.url()),
+    )
+    .expect("the folder is ours");
+    cluster.nodes[0].cli().ok(&["apply", "-f", "all.yaml"]);
+    let mut leader = 0;
+    for (name, signal, aim) in
+        [("SIGKILL", Signal::KILL, 12), ("SIGTERM", Signal::TERM, 3)].repeat(2)
+    {
+        let (former, start) = (leader, Instant::now());
+        cluster.nodes[former].process().signal(signal);
+        leader = cluster.leader_among(&cluster.others(former));
+        let served = start.elapsed();
+        wait::until_a_command_says("all agents are back", WITHIN, || {
+            let all = cluster.nodes[leader].cli().rows(&["agent", "list"]);
+            all.iter()
+                .filter(|agent| agent["state"] == "connected")
+                .count()
+                == agents.len()
+        });
+        println!(
+            "  {name}, {} monitors: served after {served:.1?}, all agents back after {:.1?}   (aim {aim} s)",
+            apply::MONITORS,
+            start.elapsed()
+        );
+        cluster.start_again(former);
+    }
+}

@@ -1,0 +1,115 @@
+//! Coordinators on one PostgreSQL.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use crate::agent::Agent;
+use crate::up::{Options, REGIONS, Up};
+use crate::{background, ports, wait};
+
+/// What Vigilmon promises from the leader's death until the others serve again.
+pub const TAKE_OVER_WITHIN: Duration = Duration::from_secs(15);
+
+/// See the module.
+pub struct Cluster {
+    pub nodes: Vec<Up>,
+    metrics: Vec<u16>,
+    url: String,
+    folder: TempDir,
+}
+
+impl Cluster {
+    /// Starts coordinators one after the other, so that the first leads.
+    #[must_use]
+    pub fn start(url: &str, count: usize) -> Self {
+        let folder = TempDir::with_prefix("vigilmon-keys-").expect("a folder can be made");
+        let mut cluster = Self {
+            nodes: vec![],
+            metrics: vec![],
+            url: url.to_owned(),
+            folder,
+        };
+        for _ in 0..count {
+            cluster.add(|options| options);
+        }
+        cluster
+    }
+
+    /// Starts a further one, with more options.
+    pub fn add(&mut self, more: impl FnOnce(Options) -> Options) {
+        self.metrics.push(ports::free());
+        self.nodes
+            .push(Up::start(&more(self.options(self.nodes.len()))));
+    }
+
+    /// The folder of their keys.
+    #[must_use]
+    pub fn keys(&self) -> PathBuf {
+        self.folder.path().join("keys")
+    }
+
+    /// How one of them is started.
+    #[must_use]
+    pub fn options(&self, node: usize) -> Options {
+        Options::coordinator()
+            .args(&[
+                "--store",
+                &self.url,
+                "--keys",
+                &self.keys().to_string_lossy(),
+            ])
+            .args(&["--metrics", &format!("127.0.0.1:{}", self.metrics[node])])
+            .env("VIGILMON_PUBLIC_URL", "http://vigilmon.test")
+    }
+
+    /// Starts one again, after it has ended.
+    pub fn start_again(&mut self, node: usize) {
+        let options = self.options(node);
+        self.nodes[node].start_again(&options);
+    }
+
+    /// An agent in each region; each knows all coordinators and begins with another one.
+    #[must_use]
+    pub fn agents(&self) -> Vec<Agent> {
+        let start = |(first, region)| {
+            let order = self.nodes.iter().cycle().skip(first).take(self.nodes.len());
+            Agent::start_at(&order.collect::<Vec<_>>(), region, Vec::new())
+        };
+        REGIONS.into_iter().enumerate().map(start).collect()
+    }
+
+    /// Whether one leads, by its own metrics; `None` where it does not say.
+    #[must_use]
+    pub fn leads(&self, node: usize) -> Option<bool> {
+        let page =
+            background::get(&format!("http://127.0.0.1:{}/metrics", self.metrics[node]))?.body;
+        let value = page
+            .lines()
+            .find_map(|line| line.strip_prefix("vigilmon_coordinator_leads "));
+        value.map(|value| value == "1")
+    }
+
+    /// Waits until one of these leads and all of them are ready; which one leads.
+    #[track_caller]
+    pub fn leader_among(&self, nodes: &[usize]) -> usize {
+        let is_ready = |&node: &usize| {
+            background::get(&self.nodes[node].url("/health/ready"))
+                .is_some_and(|answer| answer.status == 200)
+        };
+        wait::until("one leads, and all are ready", TAKE_OVER_WITHIN, || {
+            let leader = nodes
+                .iter()
+                .copied()
+                .find(|&node| self.leads(node) == Some(true));
+            leader.filter(|_| nodes.iter().all(is_ready))
+        })
+    }
+
+    /// All but one.
+    #[must_use]
+    pub fn others(&self, than: usize) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|node| *node != than).collect()
+    }
+}

@@ -1,0 +1,86 @@
+//! An empty database for one test, on a server that the tests of a process share while any needs it.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::thread::{self, JoinHandle};
+
+use crate::postgres::{self, Postgres};
+
+/// See the module.
+pub struct Database {
+    name: String,
+    server: Arc<Server>,
+}
+
+/// A process ends with the thread that started it, so the server has a thread of its own.
+struct Server {
+    port: u16,
+    stop: mpsc::Sender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Database {
+    /// Makes one.
+    #[must_use]
+    pub fn create() -> Self {
+        static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+        let server = shared
+            .upgrade()
+            .unwrap_or_else(|| Arc::new(Server::start()));
+        *shared = Arc::downgrade(&server);
+        let name = format!("store_{}", NEXT.fetch_add(1, Ordering::Relaxed));
+        postgres::sql(&server.url("postgres"), &format!("CREATE DATABASE {name}"));
+        Self { name, server }
+    }
+
+    #[must_use]
+    pub fn url(&self) -> String {
+        self.server.url(&self.name)
+    }
+
+    /// Runs statements; what they select.
+    #[track_caller]
+    pub fn sql(&self, statements: &str) -> String {
+        postgres::sql(&self.url(), statements)
+    }
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        if !thread::panicking() {
+            postgres::sql(
+                &self.server.url("postgres"),
+                &format!("DROP DATABASE {} (FORCE)", self.name),
+            );
+        }
+    }
+}
+
+impl Server {
+    fn start() -> Self {
+        let ((started, port), (stop, stopped)) = (mpsc::channel(), mpsc::channel());
+        let thread = thread::spawn(move || {
+            let postgres = Postgres::start_with(|_| "max_connections = 500".to_owned());
+            let _ = started.send(postgres.port());
+            let _ = stopped.recv();
+        });
+        Self {
+            port: port.recv().expect("PostgreSQL starts"),
+            stop,
+            thread: Some(thread),
+        }
+    }
+
+    fn url(&self, database: &str) -> String {
+        format!("postgres://app@127.0.0.1:{}/{database}", self.port)
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.stop.send(());
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}

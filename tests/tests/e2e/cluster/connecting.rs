@@ -1,0 +1,207 @@
+//! The way to the database: passwords, rights, TLS, a pooler, and what is said where one will not do.
+
+use std::fs;
+use std::path::Path;
+
+use vigilmon_tests::authority::Authority;
+use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::database::Database;
+use vigilmon_tests::postgres::Postgres;
+use vigilmon_tests::target::Behaviour;
+use vigilmon_tests::up::{Options, Up, launch_in};
+use vigilmon_tests::{ports, wait};
+
+use super::{Scene, curl, says};
+use crate::scene::SOON;
+
+/// Fails unless a coordinator in this folder ends with this code, says all this, and no password.
+#[track_caller]
+pub(super) fn refused(folder: &Path, arguments: &[&str], code: i32, parts: &[&str]) {
+    let mut process = launch_in(folder, &Options::coordinator().args(arguments));
+    assert_eq!(process.wait(SOON).code(), Some(code));
+    says(&process.log(), parts);
+    assert!(!process.log().contains("hunter"));
+}
+
+#[test]
+fn what_needs_an_operator_ends_the_start_with_its_remedy() {
+    let (postgres, folder) = (Postgres::start(), tempfile::tempdir().unwrap());
+    postgres.sql("CREATE ROLE mon LOGIN PASSWORD 'hunter2'");
+    let url = |password: &str, rest: &str| {
+        format!(
+            "postgres://mon:{password}@127.0.0.1:{}/{rest}",
+            postgres.port()
+        )
+    };
+    let fails = |url: &str, remedy: &str| refused(folder.path(), &["--store", url], 1, &[remedy]);
+    let good = url("hunter2", "postgres");
+
+    for (wrong, part) in [
+        (good.replacen("postgres", "mysql", 1), "postgres://"),
+        (format!("{good}?pool=5"), "`pool`"),
+    ] {
+        refused(folder.path(), &["--store", &wrong], 2, &[part]);
+        refused(
+            folder.path(),
+            &["--store", &wrong, "--check-config"],
+            2,
+            &[part],
+        );
+    }
+    refused(
+        folder.path(),
+        &["--store-file", &good, "--advertise", "0.0.0.0:1"],
+        2,
+        &["not a file", "--advertise"],
+    );
+    fails(&url("hunter3", "postgres"), "ALTER ROLE \"mon\" PASSWORD");
+    fails(&url("", "postgres"), "password missing");
+    fails(
+        &url("hunter2", "none"),
+        "CREATE DATABASE \"none\" OWNER \"mon\";",
+    );
+    fails(&format!("{good}?sslmode=require"), "sslmode=disable");
+    postgres.sql("ALTER DATABASE postgres SET synchronous_commit = off");
+    for remedy in [
+        "ALTER ROLE \"mon\" SET synchronous_commit = on;",
+        "GRANT CONNECT, CREATE ON DATABASE \"postgres\" TO \"mon\";",
+    ] {
+        fails(&good, remedy);
+        postgres.sql(remedy);
+    }
+    Up::start(&Options::coordinator().args(&["--store", &good])).stop();
+    postgres.sql("ALTER TABLE vigilmon.state OWNER TO app");
+    fails(&good, "ALTER TABLE vigilmon.state OWNER TO mon;");
+}
+
+#[test]
+fn other_keys_are_refused_before_any_is_made() {
+    let database = Database::create();
+    let (cluster, url) = (Cluster::start(&database.url(), 1), database.url());
+    let (folder, files) = (
+        tempfile::tempdir().unwrap(),
+        ["secret.key", "ca.pem", "ca.key"],
+    );
+    refused(folder.path(), &["--store", &url], 1, &files);
+    assert!(
+        !files
+            .iter()
+            .any(|file| folder.path().join("data").join(file).exists())
+    );
+
+    let stranger = Up::start(&Options::coordinator());
+    for strange in files.map(Some).into_iter().chain([None]) {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        fs::create_dir(&data).unwrap();
+        for file in files {
+            let from = if strange == Some(file) {
+                stranger.data()
+            } else {
+                cluster.keys()
+            };
+            fs::copy(from.join(file), data.join(file)).unwrap();
+        }
+        match strange {
+            Some(_) => refused(folder.path(), &["--store", &url], 1, &files),
+            None => Up::start_in(folder, &Options::coordinator().args(&["--store", &url])).stop(),
+        }
+    }
+}
+
+#[test]
+fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
+    let mut postgres = Postgres::start();
+    postgres.sql("ALTER SYSTEM SET default_transaction_read_only = on");
+    postgres.stop();
+    let shared = tempfile::tempdir().unwrap();
+    let [file, keys] = ["url", "keys"].map(|name| shared.path().join(name).display().to_string());
+    fs::write(&file, format!("\u{feff}{}\r\n", postgres.url())).unwrap();
+    let mut nodes = [(); 3].map(|()| {
+        let (folder, http) = (
+            tempfile::tempdir().unwrap(),
+            format!("127.0.0.1:{}", ports::free()),
+        );
+        let options =
+            Options::coordinator().args(&["--store-file", &file, "--keys", &keys, "--http", &http]);
+        (launch_in(folder.path(), &options), http, folder)
+    });
+    let mut all_say = |what: &str| {
+        for (process, http, _) in &mut nodes {
+            wait::until_a_command_says(what, SOON, || {
+                process.must_run();
+                curl(&[&format!("http://{http}/health/ready")]).contains(what)
+            });
+        }
+    };
+
+    all_say("database is not available");
+    postgres.start_again();
+    all_say("read-only");
+    postgres.sql("ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()");
+    all_say("\"ready\"");
+}
+
+#[test]
+fn each_sslmode_verifies_what_it_promises() {
+    let (authority, folder) = (Authority::new(), tempfile::tempdir().unwrap());
+    let [ours, other, keys] = ["ours.pem", "other.pem", "keys"]
+        .map(|name| folder.path().join(name).display().to_string());
+    fs::write(&ours, authority.pem()).unwrap();
+    fs::write(&other, Authority::new().pem()).unwrap();
+    let postgres = Postgres::start_with(|data| {
+        authority.issue(data, |params| params.subject_alt_names.truncate(1));
+        "ssl = on\nssl_cert_file = 'cert.pem'\nssl_key_file = 'key.pem'".to_owned()
+    });
+    postgres.sql("CREATE ROLE mon SUPERUSER LOGIN PASSWORD 'hunter2'");
+
+    for (host, query, remedy) in [
+        (
+            "localhost",
+            format!("verify-full&sslrootcert={ours}&channel_binding=require"),
+            None,
+        ),
+        ("127.0.0.1", format!("verify-ca&sslrootcert={ours}"), None),
+        ("127.0.0.1", "require".to_owned(), None),
+        (
+            "127.0.0.1",
+            format!("verify-full&sslrootcert={ours}"),
+            Some("use a host name"),
+        ),
+        (
+            "localhost",
+            format!("require&sslrootcert={other}"),
+            Some("sslrootcert=FILE"),
+        ),
+        (
+            "localhost",
+            "verify-full".to_owned(),
+            Some("sslrootcert=FILE"),
+        ),
+    ] {
+        let url = format!(
+            "postgres://mon:hunter2@{host}:{}/postgres?sslmode={query}",
+            postgres.port()
+        );
+        let arguments = ["--store", &url, "--keys", &keys];
+        if let Some(remedy) = remedy {
+            refused(folder.path(), &arguments, 1, &[remedy]);
+            continue;
+        }
+        let mut up = Up::start(&Options::coordinator().args(&arguments));
+        let ssl = "SELECT bool_and(ssl) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename = 'mon'";
+        assert_eq!(postgres.sql(ssl), "t");
+        up.stop();
+    }
+}
+
+#[test]
+fn a_pooler_that_shares_connections_by_transaction_will_do() {
+    let postgres = Postgres::start();
+    let (_pooler, url) = postgres.start_pooler();
+    let mut scene = Scene::around(Cluster::start(&url, 2));
+    scene.site.behave(Behaviour::status(503));
+    scene.cluster.nodes[0].stop();
+    scene.end_outage(1);
+    scene.no_result_is_missing(1);
+}

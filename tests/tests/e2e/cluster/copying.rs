@@ -1,0 +1,165 @@
+//! Into PostgreSQL and back, as `docs/high-availability.md` says.
+
+use std::path::Path;
+
+use rustix::process::Signal;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::database::Database;
+use vigilmon_tests::docs::{self, Reader};
+use vigilmon_tests::postgres::Postgres;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::{ports, wait};
+
+use super::connecting::refused;
+use super::{curl, says};
+use crate::scene::{SOON, Scene};
+
+const PAGE: &str = "high-availability.md";
+
+/// The digest that a copy printed of both its sides.
+#[track_caller]
+fn digest(said: &str) -> &str {
+    let digests: Vec<&str> = said
+        .lines()
+        .filter_map(|line| line.strip_prefix("  digest "))
+        .collect();
+    assert!(
+        matches!(digests[..], [source, target] if source == target),
+        "{said}"
+    );
+    digests[0]
+}
+
+#[test]
+fn the_manual_leads_from_one_coordinator_to_three_and_back() {
+    let (mut scene, site) = (Scene::start(), Target::start());
+    scene.watch("site", &site.url(), &[]);
+    site.behave(Behaviour::status(503));
+    let opened = scene.wait_for("incident.opened", "site");
+    site.behave(Behaviour::well());
+    scene.wait_for("incident.resolved", "site");
+    scene.cli.ok(&["monitor", "pause", "site"]);
+    scene.let_slots_pass(3);
+    scene.cli.ok(&["monitor", "remove", "witness"]);
+    let past = |cli: &Cli| {
+        [
+            cli.ok(&["incident", "why", opened.incident()]),
+            cli.ok(&["monitor", "results", "site", "-o", "json"]),
+            cli.ok(&["export"]),
+        ]
+    };
+    // Links in answers are those of the manual's public URL.
+    scene.up.stop();
+    let public = Options::coordinator().args(&["--public-url", "https://vigilmon.example.com"]);
+    scene.up.start_again(&public);
+    let before = past(&scene.cli);
+    scene.up.stop();
+
+    let (postgres, reader, back) = (
+        Postgres::start(),
+        Reader::new(),
+        tempfile::tempdir().unwrap(),
+    );
+    postgres.sql(&docs::blocks(PAGE, "sql")[0]);
+    let [copy_in, keys, start, look, copy_out] = &docs::blocks(PAGE, "sh")[..] else {
+        panic!("other blocks than expected");
+    };
+    let here = |block: &str, data: &Path| {
+        format!("{}\n{block}", copy_in.lines().next().unwrap())
+            .replace("db.internal", &format!("127.0.0.1:{}", postgres.port()))
+            .replace(
+                "/var/lib/vigilmon-new",
+                &back.path().join("data").to_string_lossy(),
+            )
+            .replace("/var/lib/vigilmon", &data.to_string_lossy())
+            .replace("/etc/vigilmon", &reader.folder().to_string_lossy())
+    };
+    let folders = [
+        scene.up.data(),
+        reader.folder().join("b"),
+        reader.folder().join("c"),
+    ];
+    digest(&reader.types(&here(copy_in, &folders[0])));
+    reader.types(&here(keys, &folders[0]));
+    let nodes = folders.each_ref().map(|data| {
+        let [http, grpc] = [(); 2].map(|()| format!("127.0.0.1:{}", ports::free()));
+        let line = here(&format!("exec {start}"), data)
+            .replace("0.0.0.0:8440", &http)
+            .replace("0.0.0.0:8441", &grpc);
+        let node = reader
+            .plan("sh")
+            .args(["-c", &line])
+            .start(&data.with_extension("log"));
+        wait::until_a_command_says("it is ready", SOON, || {
+            curl(&[&format!("http://{http}/health/ready")]).contains("\"ready\"")
+        });
+        node
+    });
+    for data in &folders {
+        says(
+            &reader.types(&here(look, data)),
+            &["leader", "standby", "cluster"],
+        );
+        assert_eq!(
+            past(&Cli::new(&data.join("context.toml"), reader.folder())),
+            before
+        );
+    }
+    let copy_out = here(copy_out, &folders[0]);
+    says(&reader.run("sh", &["-c", &copy_out]).err, &["is in use"]);
+    for mut node in nodes.into_iter().rev() {
+        node.signal(Signal::TERM);
+        assert!(node.wait(SOON).success());
+    }
+    digest(&reader.types(&copy_out));
+    assert_eq!(past(&Up::start_in(back, &public).cli()), before);
+}
+
+#[test]
+fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
+    let (database, reader) = (Database::create(), Reader::new());
+    let [mut up, mut other] = [(); 2].map(|()| Up::start(&Options::coordinator()));
+    let [data, others] = [&up, &other].map(|up| up.data().display().to_string());
+    let url = database.url();
+    let copy = |from: &str, to: &str, keys: &str, code: i32| {
+        let done = reader.run(
+            "vigilmon-coordinator",
+            &["copy", "--from", from, "--to", to, "--keys", keys],
+        );
+        assert_eq!(done.code, code, "{}", done.err);
+        done.out + &done.err
+    };
+
+    says(&copy(&data, &url, &data, 1), &["in use"]);
+    says(&copy("none", &url, &data, 1), &["holds no store"]);
+    says(&copy(&url, "new", &data, 1), &["holds no store"]);
+    says(&copy(&data, "new", &data, 2), &["one data folder and one"]);
+    assert_eq!(database.sql("SELECT to_regnamespace('vigilmon')"), "");
+    up.stop();
+    other.stop();
+    refused(
+        up.folder(),
+        &["--store", &url],
+        1,
+        &["vigilmon-coordinator copy"],
+    );
+
+    // As a copy leaves it that was cut off at its very end.
+    copy(&others, &url, &others, 0);
+    says(&copy(&data, &url, &data, 1), &["is not empty"]);
+    database.sql("UPDATE vigilmon.leader SET status = 'copying'");
+    refused(other.folder(), &["--store", &url], 1, &["run it again"]);
+
+    let there = copy(&data, &url, &data, 0);
+    refused(up.folder(), &[], 1, &["start with --store"]);
+    says(&copy(&url, &others, &data, 1), &["is not empty"]);
+    says(&copy(&url, "new", &others, 1), &["does not hold the keys"]);
+    assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&there));
+    refused(
+        up.folder(),
+        &["--store", &url],
+        1,
+        &["was copied into a data folder"],
+    );
+}

@@ -1,0 +1,110 @@
+//! The database is away, or fails over.
+
+use std::time::{Duration, Instant};
+
+use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::postgres::Postgres;
+use vigilmon_tests::target::Behaviour;
+use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::wait;
+
+use super::{Scene, add_job, curl, pinging, says};
+use crate::heartbeats::{pass, ping};
+use crate::scene::SOON;
+
+const EPOCHS: &str = "SELECT count(*) FROM vigilmon.leader WHERE epoch <> ''";
+
+/// A primary with a standby, and coordinators whose URL names the standby first.
+fn pair() -> (Postgres, Postgres, Scene) {
+    let primary = Postgres::start();
+    let standby = primary.start_standby();
+    let url = format!(
+        "postgres://app@127.0.0.1:{},127.0.0.1:{}/postgres",
+        standby.port(),
+        primary.port()
+    );
+    let scene = Scene::around(Cluster::start(&url, 3));
+    (primary, standby, scene)
+}
+
+#[test]
+fn a_synchronous_standby_takes_over_with_all_that_was_acknowledged() {
+    let (mut primary, standby, scene) = pair();
+    primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()");
+    wait::until_a_command_says("it is synchronous", SOON, || {
+        primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync"
+    });
+
+    let pings = pinging(&scene.cluster.nodes[1].url(&scene.ping), || {
+        scene.calm.wait_for_hits(&REGIONS, 2, SOON);
+        scene.site.behave(Behaviour::status(503));
+        primary.crash();
+        standby.sql("SELECT pg_promote()");
+        scene.end_outage(1);
+    });
+
+    scene.no_result_is_missing(0);
+    scene.no_ping_is_missing(0, &pings);
+    assert_eq!(standby.sql(EPOCHS), "0");
+}
+
+#[test]
+fn agents_send_again_what_an_asynchronous_standby_lacks() {
+    let (mut primary, mut standby, scene) = pair();
+    let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
+    wait::until_a_command_says("it has the monitors", SOON, || {
+        standby.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t"
+    });
+    standby.stop();
+    scene.calm.wait_for_hits(&REGIONS, 4, SOON);
+    scene.no_result_is_missing(0);
+
+    primary.crash();
+    standby.start_again();
+    standby.sql("SELECT pg_promote()");
+
+    wait::until_a_command_says("the loss is noticed", SOON, || standby.sql(EPOCHS) == "1");
+    scene.site.behave(Behaviour::status(503));
+    scene.end_outage(1);
+    scene.no_result_is_missing(0);
+}
+
+#[test]
+fn a_minute_without_the_database_ends_no_process_and_blames_nobody() {
+    let mut postgres = Postgres::start();
+    let mut scene = Scene::around(Cluster::start(&postgres.url(), 3));
+    let often = scene.cluster.nodes[1].url(&add_job(&scene.cli(0), "often", "20s"));
+    ping(&often);
+
+    pinging(&often, || {
+        postgres.stop();
+        let stopped = Instant::now();
+        for node in &scene.cluster.nodes {
+            wait::until_a_command_says("it says why it is not ready", SOON, || {
+                let said = curl(&["-i", &node.url("/health/ready")]);
+                ["503", "since 20", "database is not available"]
+                    .iter()
+                    .all(|part| said.contains(part))
+            });
+            says(&curl(&[&node.url("/health/live")]), &["live"]);
+        }
+        says(
+            &curl(&["-i", "-m", "20", &often]),
+            &["503", "retry-after: 2"],
+        );
+        says(
+            &scene.cli(0).run(&["monitor", "list"]).err,
+            &["no leading coordinator"],
+        );
+        pass(stopped, Duration::from_secs(60));
+        postgres.start_again();
+        scene.cluster.leader_among(&[0, 1, 2]);
+        scene.no_result_is_missing(0);
+        scene.site.behave(Behaviour::status(503));
+        scene.end_outage(1);
+    });
+
+    for node in &mut scene.cluster.nodes {
+        node.stop();
+    }
+}

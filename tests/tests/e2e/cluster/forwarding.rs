@@ -1,0 +1,183 @@
+//! What a standby serves, and what operators see of the coordinators.
+
+use serde_json::Value;
+use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::crowd::Crowd;
+use vigilmon_tests::database::Database;
+use vigilmon_tests::{ports, wait};
+
+use super::{add_job, curl, says};
+use crate::scene::SOON;
+
+#[test]
+fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
+    let database = Database::create();
+    let cluster = Cluster::start(&database.url(), 2);
+    let (standby, cli) = (&cluster.nodes[1], cluster.nodes[1].cli());
+
+    let ping = standby.url(&add_job(&cli, "job", "1h"));
+    assert_eq!(
+        curl(&[
+            "--interface",
+            "127.0.0.7",
+            "-d",
+            &"x".repeat(100_000),
+            &ping
+        ]),
+        "OK"
+    );
+    let pinged = &cli.rows(&["heartbeat", "pings", "job"])[0];
+    says(&pinged.to_string(), &["\"127.0.0.7\"", ":100000"]);
+    says(&curl(&["-I", &ping]), &["200 OK"]);
+    assert_eq!(curl(&["--http1.0", "-H", "Host:", &ping]), "OK");
+
+    let jar = standby.folder().join("cookies").display().to_string();
+    let token = format!("token={}", standby.context()["token"].as_str().unwrap());
+    let sign_in = |origin: &str| {
+        curl(&[
+            "-i",
+            "-c",
+            &jar,
+            "-H",
+            &format!("Origin: {origin}"),
+            "-d",
+            &token,
+            &standby.url("/sign-in"),
+        ])
+    };
+    says(&sign_in("http://evil.test"), &["403 Forbidden"]);
+    says(&sign_in(&standby.url("")), &["303 See Other"]);
+    let long = format!("X-Long: {}", "x".repeat(40_000));
+    says(
+        &curl(&[
+            "-i",
+            "-b",
+            &jar,
+            "-H",
+            &long,
+            &standby.url("/heartbeats/job"),
+        ]),
+        &["200 OK", "127.0.0.7"],
+    );
+    says(
+        &curl(&["-i", "-H", "Host: evil.test", &standby.url("/")]),
+        &["421 Misdirected"],
+    );
+
+    cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "job",
+        "--host",
+        "status.test",
+    ]);
+    let public = |path| curl(&["-i", "-H", "Host: status.test", &standby.url(path)]);
+    says(&public("/"), &["200 OK", "Acme"]);
+    says(&public("/health/ready"), &["404 Not Found"]);
+
+    // More at once than one connection to the leader carries.
+    let crowd = Crowd::start(&vec![ping; 100], std::time::Duration::from_millis(200));
+    wait::until_true("each job is answered", SOON, || {
+        crowd.seen().iter().all(|job| !job.answered.is_empty())
+    });
+    assert!(crowd.seen().iter().all(|job| job.refused.is_empty()));
+}
+
+#[test]
+fn pages_and_pings_are_not_served_at_the_grpc_port_without_the_key() {
+    let database = Database::create();
+    let cluster = Cluster::start(&database.url(), 2);
+    let cli = cluster.nodes[0].cli();
+    let ping = add_job(&cli, "job", "1h");
+    let authority = cluster.keys().join("ca.pem").display().to_string();
+    for node in &cluster.nodes {
+        let url = format!("https://{}{ping}", node.grpc());
+        let ask = |header| curl(&["-i", "--cacert", &authority, "-H", header, &url]);
+        says(
+            &ask("vigilmon-forwarded: guess http 10.0.0.1 true 0"),
+            &["403"],
+        );
+        says(&ask("accept: */*"), &["grpc-status: 16"]);
+    }
+    assert_eq!(cli.json(&["heartbeat", "show", "job"])["pings"], 0);
+}
+
+#[test]
+fn the_list_and_the_doctor_say_how_the_coordinators_stand() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 2);
+    let cli = cluster.nodes[1].cli();
+    let doctor = || cli.run(&["doctor", "-o", "json"]).out;
+    let listed = cli.rows(&["coordinator", "list"]);
+    for (node, role) in cluster.nodes.iter().zip(["leader", "standby"]) {
+        let is_it = |row: &Value| row["address"] == node.grpc() && row["role"] == role;
+        assert!(listed.iter().any(is_it), "{listed:?}");
+    }
+    assert_eq!(
+        [0, 1].map(|node| cluster.leads(node)),
+        [Some(true), Some(false)]
+    );
+    wait::until_a_command_says("all is well", SOON, || {
+        doctor().contains("2 coordinators, each can take over")
+    });
+
+    let nowhere = format!("127.0.0.1:{}", ports::free());
+    cluster.add(|options| {
+        options
+            .args(&[
+                "--advertise",
+                &nowhere,
+                "--allow-net",
+                "10.0.0.0/8",
+                "--public-url",
+                "http://other.test",
+            ])
+            .args(&[
+                "--smtp-url",
+                "smtps://me:hunter2@localhost",
+                "--smtp-from",
+                "a@example.com",
+            ])
+    });
+    let said = doctor();
+    says(
+        &said,
+        &[
+            "cannot be reached",
+            "in public_url",
+            "in mail relay",
+            "in allowed networks",
+        ],
+    );
+    assert!(!said.contains("hunter2"), "{said}");
+
+    cluster.nodes[2].process().kill();
+    wait::until_a_command_says("it is missed", SOON, || {
+        doctor().contains(&format!("({nowhere}) is gone"))
+    });
+    cluster.nodes[0].stop();
+    cluster.leader_among(&[1]);
+    assert_eq!(
+        cli.rows(&["coordinator", "list"]).len(),
+        2,
+        "who stops in order is not missed"
+    );
+}
+
+#[test]
+fn a_version_that_does_not_know_the_format_never_leads() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 2);
+    database.sql("UPDATE vigilmon.leader SET format = format + 1");
+    cluster.nodes[0].stop();
+
+    let ready = cluster.nodes[1].url("/health/ready");
+    wait::until_a_command_says("it says so", SOON, || {
+        curl(&[&ready]).contains("upgrade it")
+    });
+    assert_eq!(cluster.leads(1), Some(false));
+}

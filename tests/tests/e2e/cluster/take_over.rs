@@ -1,0 +1,168 @@
+//! The leader is killed, frozen and restarted. `VIGILMON_ROUNDS=100` repeats the kills.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use serde_json::Value;
+use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::database::Database;
+use vigilmon_tests::target::Behaviour;
+use vigilmon_tests::wait;
+
+use super::{Scene, pinging};
+use crate::heartbeats::pass;
+use crate::scene::{HOOK, SOON};
+
+/// One test for each fault point. The house rules hold the list against the code.
+macro_rules! killed_at {
+    ($($name:ident: $point:literal,)*) => {$(
+        #[test]
+        fn $name() {
+            let rounds = std::env::var("VIGILMON_ROUNDS").map_or(1, |text| text.parse().unwrap());
+            (0..rounds).for_each(|_| nothing_is_lost_although_killed_at($point));
+        }
+    )*};
+}
+
+killed_at! {
+    killed_before_history_is_stored: "history-before-commit",
+    killed_when_history_is_stored: "history-after-commit",
+    killed_between_storing_and_judging: "after-history",
+    killed_before_pings_are_judged: "after-pings",
+    killed_before_the_incident_is_committed: "before-commit",
+    killed_before_the_state_is_written: "state-before-commit",
+    killed_when_the_state_is_written: "state-after-commit",
+    killed_when_the_incident_is_committed: "after-commit",
+    killed_before_results_are_acknowledged: "before-ack",
+    killed_before_a_message_is_sent: "before-send",
+    killed_when_a_message_was_sent: "after-send",
+}
+
+fn nothing_is_lost_although_killed_at(point: &str) {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 0);
+    let armed = cluster.keys().with_file_name("armed");
+    cluster.add(|options| options.fault(&format!("{point}@{}", armed.display())));
+    cluster.add(|options| options);
+    cluster.add(|options| options);
+    let mut scene = Scene::around(cluster);
+
+    let pings = pinging(&scene.cluster.nodes[1].url(&scene.ping), || {
+        fs::write(&armed, "").unwrap();
+        scene.site.behave(Behaviour::status(503));
+        assert!(!scene.cluster.nodes[0].process().wait(SOON).success());
+        scene.cluster.leader_among(&[1, 2]);
+        scene.end_outage(1);
+    });
+
+    assert_eq!(scene.cli(1).rows(&["incident", "list"]).len(), 1);
+    // Only where the sender died before it noted the answer does a message come twice.
+    let attempts = scene.receiver.attempts(HOOK).len();
+    match point {
+        "after-send" => assert_eq!(attempts, 3),
+        "before-send" => assert_eq!(attempts, 2),
+        _ => assert!(attempts <= 3, "{attempts}"),
+    }
+    scene.no_result_is_missing(2);
+    scene.no_ping_is_missing(2, &pings);
+}
+
+#[test]
+fn a_leader_that_was_frozen_changes_nothing_sends_nothing_and_stands_by() {
+    let database = Database::create();
+    let mut scene = Scene::around(Cluster::start(&database.url(), 3));
+    let term = database.sql("SELECT term FROM vigilmon.leader");
+    let claims = || {
+        database.sql(&format!(
+            "SELECT count(*) FROM vigilmon.claim WHERE term = {term}"
+        ))
+    };
+
+    let pings = pinging(&scene.cluster.nodes[1].url(&scene.ping), || {
+        scene.cluster.nodes[0].process().signal(Signal::STOP);
+        let frozen = Instant::now();
+        // Failing results wait in its sockets.
+        scene.site.behave(Behaviour::status(503));
+        let leader = scene.cluster.leader_among(&[1, 2]);
+        let before = claims();
+        scene.message(1);
+        pass(frozen, Duration::from_secs(20));
+        let woken = scene.cluster.nodes[0].process();
+        woken.signal(Signal::CONT);
+        wait::until_true("it stands by", SOON, || woken.log().contains("standing by"));
+        assert_eq!(scene.cluster.leader_among(&[0, 1, 2]), leader);
+        scene.end_outage(1);
+        assert_eq!(claims(), before);
+    });
+
+    assert_eq!(scene.receiver.attempts(HOOK).len(), 2);
+    scene.no_result_is_missing(0);
+    scene.no_ping_is_missing(0, &pings);
+}
+
+#[test]
+fn restarts_one_by_one_lose_no_ping_and_no_event() {
+    let database = Database::create();
+    let mut scene = Scene::around(Cluster::start(&database.url(), 3));
+    let out = scene.cluster.keys().with_file_name("watched");
+    let watch = scene
+        .cli(2)
+        .start(&["watch", "--since-cursor", "oldest", "-o", "json"], &out);
+
+    for node in 0..3 {
+        let other = (node + 1) % 3;
+        let pings = pinging(&scene.cluster.nodes[other].url(&scene.ping), || {
+            scene.site.behave(Behaviour::status(503));
+            scene.cluster.nodes[node].stop();
+            scene.cluster.leader_among(&scene.cluster.others(node));
+            scene.cluster.start_again(node);
+            scene.end_outage(node + 1);
+        });
+        assert!(pings.iter().all(|ping| ping.answer == "OK"), "{pings:?}");
+        scene.no_ping_is_missing(node, &pings);
+    }
+
+    let brief = |event: &Value| {
+        (
+            event["type"].clone(),
+            event["data"]["incident"]["id"].clone(),
+        )
+    };
+    let told: Vec<_> = scene
+        .told()
+        .iter()
+        .map(|message| brief(&message.body))
+        .collect();
+    let watched = wait::until("watch has all events", SOON, || {
+        let log = watch.log();
+        let events = log
+            .lines()
+            .filter_map(|line| serde_json::from_str(line).ok());
+        Some(events.map(|event| brief(&event)).collect::<Vec<_>>())
+            .filter(|all| all.len() >= told.len())
+    });
+    assert_eq!(watched, told);
+    scene.no_result_is_missing(0);
+}
+
+#[test]
+fn a_ping_whose_answer_was_lost_goes_to_the_next_leader() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 0);
+    cluster.add(|options| options.fault("after-pings"));
+    cluster.add(|options| options);
+    let cli = cluster.nodes[1].cli();
+    let url = cluster.nodes[1].url(&super::add_job(&cli, "job", "1h"));
+
+    let ping = std::thread::spawn(move || super::curl(&["-d", "done", &url]));
+    cluster.nodes[0].process().wait(SOON);
+    cluster.start_again(0);
+
+    assert_eq!(ping.join().unwrap(), "OK");
+    assert_eq!(
+        cli.json(&["heartbeat", "show", "job"])["pings"],
+        2,
+        "rather twice than never"
+    );
+}
