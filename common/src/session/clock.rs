@@ -51,6 +51,15 @@ impl Offset {
         Time::from_millis(theirs.as_millis().saturating_sub(self.ahead_millis()))
     }
 
+    /// Whether a time of the agent's clock is further ahead than tolerated. The first sample may have
+    /// waited for seconds, for a leader or a start: by itself it does not show a clock that is behind.
+    #[must_use]
+    pub fn is_future(&self, theirs: Time, now: Time) -> bool {
+        let is_sure = self.samples.len() >= SURE_AFTER;
+        let ours = self.to_ours(theirs);
+        (if is_sure { ours } else { ours.min(theirs) }) > now + TOLERATED
+    }
+
     /// By how many milliseconds the clock is off, if that is more than tolerated and sure.
     #[must_use]
     pub fn off_by(&self) -> Option<i64> {
@@ -63,6 +72,20 @@ impl Offset {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hello_that_waited_puts_no_slot_into_the_future() {
+        let (now, waited) = (Time::from_secs(100), Duration::from_secs(9));
+        let mut offset = Offset::default();
+        offset.note(now - waited, now);
+        assert!(!offset.is_future(now, now));
+        assert!(offset.is_future(now + waited, now));
+        offset.note(now - waited, now);
+        assert!(
+            offset.is_future(now, now),
+            "now the clock is known to be behind"
+        );
+    }
 
     #[test]
     fn a_slow_message_does_not_put_a_clock_off() {

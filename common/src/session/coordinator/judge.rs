@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::id::{AgentId, MonitorId};
 use crate::result::{CheckResult, Run};
-use crate::session::clock::{Offset, TOLERATED};
+use crate::session::clock::Offset;
 use crate::session::messages::{Batch, Refused, RefusedWhy};
 use crate::time::Time;
 
@@ -67,9 +67,7 @@ impl Judge {
             return Some(RefusedWhy::TooOld);
         }
         match result.run {
-            Run::Slot(slot) if self.offset.to_ours(slot) > now + TOLERATED => {
-                Some(RefusedWhy::ClockOff)
-            }
+            Run::Slot(slot) if self.offset.is_future(slot, now) => Some(RefusedWhy::ClockOff),
             Run::Slot(_) | Run::Asked { .. } => None,
         }
     }
