@@ -95,6 +95,15 @@ impl Coordinator {
         })
     }
 
+    /// Waits until it serves or ends; its `context.toml` if it then stands by.
+    pub async fn standing_by(&self, stop: &CancellationToken) -> Option<PathBuf> {
+        let stands_by = tokio::select! {
+            stands_by = self.process.dispatcher.stands_by() => stands_by,
+            () = self.wait(stop) => false,
+        };
+        stands_by.then(|| self.process.folder.path().join(context::FILE))
+    }
+
     /// Waits until it leads; `None` where it was stopped before.
     ///
     /// # Errors

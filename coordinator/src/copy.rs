@@ -135,12 +135,7 @@ impl Plan {
             self.folder.display()
         );
         let folder = Arc::new(DataDir::open(&self.folder)?);
-        let keys = Keys::existing(&self.keys)?.with_context(|| {
-            format!(
-                "{} lacks secret.key, ca.pem or ca.key; name their folder with --keys",
-                self.keys.display()
-            )
-        })?;
+        let keys = Keys::required(&self.keys)?;
         membership.prepare().await?;
         let cluster = membership.read().await?;
         if cluster.status != Status::Copying {
@@ -150,7 +145,10 @@ impl Plan {
                 self.database
             );
         }
-        folder.check_embedded()?;
+        // A copy that was cut off at its very end has marked the folder already.
+        if cluster.status != Status::Copying || cluster.keys != keys.fingerprint() {
+            folder.check_embedded()?;
+        }
         // As a start would: what is damaged is not copied.
         let opened = store::open(&folder, fresh, Arc::new(keys.secret.clone())).await?;
         opened.stores.close().await?;

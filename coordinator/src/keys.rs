@@ -54,6 +54,16 @@ impl Keys {
             .transpose()
     }
 
+    /// The same where they must be there.
+    pub(crate) fn required(folder: &Path) -> anyhow::Result<Self> {
+        Self::existing(folder)?.with_context(|| {
+            format!(
+                "{} lacks secret.key, ca.pem or ca.key; name their folder with --keys",
+                folder.display()
+            )
+        })
+    }
+
     /// Tells them from other keys, and gives nothing of them away.
     pub(crate) fn fingerprint(&self) -> Vec<u8> {
         self.secret

@@ -28,6 +28,7 @@ use crate::context;
 use crate::forward::{Link, Peers, Role};
 use crate::grpc::Coordinators;
 use crate::keys::{self, Keys};
+use crate::store::DataDir;
 use crate::store::postgres::{
     self, Cluster, DatabaseError, DatabaseUrl, Lease, Membership, Session, Status,
 };
@@ -156,6 +157,7 @@ impl Election {
                 Ok(Some(lease)) => return Ok(lease),
                 Ok(None) => {}
                 Err(error) => {
+                    // Errors of the database pass; any other ends the process.
                     let error: DatabaseError = error.downcast()?;
                     // Without the database it keeps to the leader that it knows, while that answers.
                     if !self.forwards() {
@@ -338,6 +340,11 @@ async fn prepare(
     loop {
         let attempt = async {
             let own = membership.prepare().await?;
+            if DataDir::has_stores(process.folder.path()) && !membership.has_state().await? {
+                let text = "it is empty, but the data folder has a store; give the URL that \
+                            `vigilmon-coordinator copy` was given, or another --data";
+                return Err(DatabaseError::Refused(text.to_owned()));
+            }
             membership.offer_keys(keys).await?;
             Ok((own, membership.read().await?))
         };

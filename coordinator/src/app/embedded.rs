@@ -13,14 +13,19 @@ use vigilmon_runtime::random;
 use super::listeners::Listeners;
 use super::process::Process;
 use super::term::Term;
+use crate::context;
 use crate::grpc::Coordinators;
 use crate::keys::Keys;
-use crate::{context, store};
+use crate::store::{self, DataDir};
 
 /// Starts its one term, and then the servers.
 pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyhow::Result<Term> {
     process.folder.check_embedded()?;
-    let keys = Keys::open(process.keys_folder())?;
+    let keys = match &process.options.keys {
+        // New keys would open no secret, and no agent would trust them.
+        Some(folder) if DataDir::has_stores(process.folder.path()) => Keys::required(folder)?,
+        _ => Keys::open(process.keys_folder())?,
+    };
     let since = process.clock.now();
     let epoch = Epoch::new(since, random::bytes());
     let stores = store::open(&process.folder, epoch, Arc::new(keys.secret.clone()))

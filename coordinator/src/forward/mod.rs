@@ -98,6 +98,15 @@ impl Dispatcher {
         self.0.role.borrow().clone()
     }
 
+    /// Waits until requests are answered; whether by another coordinator.
+    pub(crate) async fn stands_by(&self) -> bool {
+        let mut roles = self.0.role.subscribe();
+        let role = roles
+            .wait_for(|role| !matches!(role, Role::Waiting { .. }))
+            .await;
+        matches!(role.as_deref(), Ok(Role::Standby(_)))
+    }
+
     pub(crate) fn set_role(&self, role: Role) {
         self.0.role.send_replace(role);
     }

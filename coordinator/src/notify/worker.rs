@@ -302,6 +302,9 @@ impl Worker {
     /// Attempts under way may end; nothing new begins. What is cut off is made again after the
     /// next start, under the same key.
     async fn drain(mut self) -> anyhow::Result<()> {
+        if self.lease.as_ref().is_some_and(|lease| !lease.holds()) {
+            return Ok(());
+        }
         let limit = tokio::time::sleep(DRAIN);
         tokio::pin!(limit);
         loop {

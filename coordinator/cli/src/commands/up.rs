@@ -127,7 +127,7 @@ async fn apply(wanted: Read, context: &Path) -> Result<(), Failure> {
 async fn serve(
     options: Options,
     demo: bool,
-    wanted: Option<Read>,
+    mut wanted: Option<Read>,
 ) -> anyhow::Result<Option<Failure>> {
     let agents = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&agents);
@@ -140,6 +140,19 @@ async fn serve(
         demo,
     };
     let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
+    if let Some(context) = coordinator.standing_by(&stop).await {
+        // Now: at a take-over it would undo what was edited meanwhile.
+        if let Some(wanted) = wanted.take()
+            && let Err(refused) = apply(wanted, &context).await
+        {
+            coordinator.shut_down().await?;
+            return Ok(Some(refused));
+        }
+        output::lines(&[
+            "Vigilmon stands by for another coordinator. Its agents start when it leads."
+                .to_owned(),
+        ]);
+    }
     let Some(app) = coordinator.once_leading(&stop).await? else {
         return Ok(None);
     };

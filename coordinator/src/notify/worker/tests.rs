@@ -84,6 +84,10 @@ impl Bench {
 
     /// Starts a worker on what is stored.
     fn run(&mut self) {
+        self.run_under(None);
+    }
+
+    fn run_under(&mut self, lease: Option<Arc<Lease>>) {
         let senders =
             Senders::new(key(), AddressPolicy::local(), None, self.inbox.clone()).unwrap();
         let known: Arc<Known> = Arc::clone(&self.known);
@@ -97,7 +101,8 @@ impl Bench {
         let (sender, mailbox) = channel();
         self.sender = sender;
         self.stop = CancellationToken::new();
-        self.running.spawn(worker.run(mailbox, self.stop.clone()));
+        self.running
+            .spawn(worker.under(lease).run(mailbox, self.stop.clone()));
     }
 
     async fn add(&self, rows: Vec<Row>) {
@@ -409,4 +414,29 @@ async fn a_step_that_is_due_is_asked_about_and_not_sent_by_itself() {
     bench.add(vec![step]).await;
     wait_for("the message", || bench.inbox.messages().pop()).await;
     bench.stop().await;
+}
+
+#[tokio::test]
+async fn a_worker_whose_lease_ran_out_leaves_due_rows_to_the_next() {
+    let receiver = Receiver::start().await;
+    let channel = testkit::webhook_channel(1, &receiver.url());
+    let mut bench = Bench::start(vec![channel], Vec::new()).await;
+    bench.stop().await;
+    put(&bench.stores, &[row(1, 1)]).await;
+    let long_ago = vigilmon_common::cluster::Moment {
+        wall: Time::EPOCH,
+        monotonic: Duration::ZERO,
+    };
+    bench.run_under(Some(Arc::new(Lease::new(
+        1,
+        None,
+        long_ago,
+        SystemClock::shared(),
+    ))));
+    // Far longer than sending takes.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    bench.stop().await;
+    assert_eq!(bench.stores.state.load().await.unwrap().rows.len(), 1);
+    bench.run();
+    assert_eq!(results(&bench.log(1).await), [DeliveryResult::Sent]);
 }

@@ -28,6 +28,7 @@ use super::url::{DatabaseUrl, Server};
 const VERSION_MIN: i64 = 14;
 /// The server that answered last is asked so much earlier than the others.
 const HEAD_START: Duration = Duration::from_millis(250);
+const CANCEL_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) const UNIQUE_VIOLATION: &str = "23505";
 pub(super) const UNDEFINED_TABLE: &str = "42P01";
@@ -110,6 +111,7 @@ pub(super) struct Database {
 pub(super) struct Connection {
     database: Arc<Database>,
     open: Option<Open>,
+    cancels: bool,
 }
 
 struct Open {
@@ -117,9 +119,19 @@ struct Open {
     /// Drives the socket.
     messages: BoxStream<'static, Result<AsyncMessage, Error>>,
     local: IpAddr,
+    server: Server,
 }
 
 impl Connection {
+    /// Cancels statements that time out. Otherwise each attempt leaves a server process waiting, as for
+    /// a synchronous standby that is down. Not for data: a commit that is cancelled stays, unreplicated.
+    pub(super) fn cancelling(self) -> Self {
+        Self {
+            cancels: true,
+            ..self
+        }
+    }
+
     /// Connects unless it is connected; the address of this end.
     pub(super) async fn connect(&mut self) -> Result<IpAddr, DatabaseError> {
         let open = self.take().await?;
@@ -138,6 +150,8 @@ impl Connection {
         let done = done.unwrap_or(Err(DatabaseError::Timeout));
         if matches!(done, Ok(_) | Err(DatabaseError::Statement { .. })) {
             self.open = Some(open);
+        } else if self.cancels && matches!(done, Err(DatabaseError::Timeout)) {
+            let _ = timeout(CANCEL_TIMEOUT, Box::pin(open.cancel())).await;
         }
         done
     }
@@ -151,6 +165,15 @@ impl Connection {
 }
 
 impl Open {
+    async fn cancel(self) -> Option<()> {
+        let (socket, _) = socket(&self.server).await.ok()?;
+        self.client
+            .cancel_token()
+            .cancel_query_raw(socket, tls(&self.server))
+            .await
+            .ok()
+    }
+
     async fn query(
         &mut self,
         sql: &str,
@@ -200,6 +223,7 @@ impl Database {
         Connection {
             database: Arc::clone(self),
             open: None,
+            cancels: false,
         }
     }
 
@@ -240,16 +264,14 @@ impl Database {
     async fn connect_to(&self, server: &Server) -> Result<Open, DatabaseError> {
         let url = &self.url;
         let (socket, local) = socket(server).await.map_err(unavailable)?;
-        let mut tls = MakeRustlsConnect::new(server.tls.config.clone());
-        let tls = MakeTlsConnect::<Socket>::make_tls_connect(&mut tls, &server.host)
-            .map_err(unavailable)?;
-        let connected = config(url, server).connect_raw(socket, tls).await;
+        let connected = config(url, server).connect_raw(socket, tls(server)).await;
         let (client, mut connection) = connected.map_err(|error| classify(&error, url))?;
         let messages = stream::poll_fn(move |context| connection.poll_message(context)).boxed();
         let mut open = Open {
             client,
             messages,
             local,
+            server: server.clone(),
         };
         let settings = "SELECT current_setting('transaction_read_only') = 'on' AS read_only,
             current_setting('synchronous_commit') = 'off' AS unsynced,
@@ -287,6 +309,12 @@ async fn socket(Server { host, port, .. }: &Server) -> std::io::Result<(Socket, 
     socket.set_nodelay(true)?;
     let local = socket.local_addr()?.ip();
     Ok((Either::Left(socket), local))
+}
+
+fn tls(server: &Server) -> <MakeRustlsConnect as MakeTlsConnect<Socket>>::TlsConnect {
+    let mut make = MakeRustlsConnect::new(server.tls.config.clone());
+    let Ok(tls) = MakeTlsConnect::<Socket>::make_tls_connect(&mut make, &server.host);
+    tls
 }
 
 fn config(url: &DatabaseUrl, server: &Server) -> Config {

@@ -26,7 +26,7 @@ pub(super) fn moment(clock: &SharedClock) -> Moment {
 }
 
 impl Lease {
-    pub(super) fn new(term: i64, epoch: Option<Epoch>, sent: Moment, clock: SharedClock) -> Self {
+    pub(crate) fn new(term: i64, epoch: Option<Epoch>, sent: Moment, clock: SharedClock) -> Self {
         Self {
             term,
             epoch,

@@ -76,7 +76,7 @@ impl Membership {
     pub fn new(url: DatabaseUrl, clock: SharedClock) -> Self {
         let database = Database::new(url);
         Self {
-            connection: Mutex::new(database.connection()),
+            connection: Mutex::new(database.connection().cancelling()),
             database,
             seen: SeenClaims::default(),
             clock,

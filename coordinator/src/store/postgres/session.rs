@@ -159,15 +159,19 @@ impl Session {
     ) -> Result<Vec<Row>, DatabaseError> {
         let _permit = self.free_readers.acquire().await;
         // The first that is free, so that further ones connect only under load.
-        let mut connection = match self
+        let free = self
             .readers
             .iter()
-            .find_map(|reader| reader.try_lock().ok())
+            .find_map(|reader| reader.try_lock().ok());
+        if let Some(mut free) = free
+            && self.lease.holds()
+            && free.connect().await.is_ok()
         {
-            Some(free) => free,
-            None => self.readers[0].lock().await,
-        };
-        self.retried(&mut connection, sql, values).await
+            return self.retried(&mut free, sql, values).await;
+        }
+        // A role may be allowed fewer connections than that.
+        self.retried(&mut *self.readers[0].lock().await, sql, values)
+            .await
     }
 
     /// Bytes of the tables whose names begin so. Blocks.

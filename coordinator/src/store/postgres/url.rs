@@ -99,6 +99,17 @@ impl DatabaseUrl {
         ] {
             given.entry(name).or_insert_with(|| decoded(part));
         }
+        if given
+            .iter()
+            .any(|(name, value)| *name != "password" && value.contains("password="))
+        {
+            problems.add(
+                place,
+                "has password= within another part",
+                "write ? before the first parameter, and & between them",
+            );
+            return Err(problems);
+        }
         let get = |name| {
             given
                 .get(name)

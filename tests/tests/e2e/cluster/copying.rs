@@ -150,9 +150,23 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
     says(&copy(&data, &url, &data, 1), &["is not empty"]);
     database.sql("UPDATE vigilmon.leader SET status = 'copying'");
     refused(other.folder(), &["--store", &url], 1, &["run it again"]);
+    copy(&others, &url, &others, 0);
+    database.sql("UPDATE vigilmon.leader SET status = 'copying'");
+    refused(
+        up.folder(),
+        &["--keys", "mistyped"],
+        1,
+        &["lacks secret.key"],
+    );
 
     let there = copy(&data, &url, &data, 0);
     refused(up.folder(), &[], 1, &["start with --store"]);
+    refused(
+        up.folder(),
+        &["--store", &Database::create().url()],
+        1,
+        &["it is empty"],
+    );
     says(&copy(&url, &others, &data, 1), &["is not empty"]);
     says(&copy(&url, "new", &others, 1), &["does not hold the keys"]);
     assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&there));

@@ -108,3 +108,16 @@ fn a_minute_without_the_database_ends_no_process_and_blames_nobody() {
         node.stop();
     }
 }
+
+#[test]
+fn commits_that_wait_for_a_lost_standby_do_not_pile_up_connections() {
+    let postgres = Postgres::start();
+    let cluster = Cluster::start(&postgres.url(), 3);
+    postgres.sql("ALTER SYSTEM SET synchronous_standby_names = 'lost'; SELECT pg_reload_conf()");
+    pass(Instant::now(), Duration::from_secs(20));
+    let open =
+        postgres.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'vigilmon'");
+    assert!(open.parse::<u32>().unwrap() <= 12, "{open}");
+    postgres.sql("ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()");
+    cluster.leader_among(&[0, 1, 2]);
+}

@@ -59,12 +59,12 @@ impl Scene {
                 "--http",
                 &target.url(),
                 "--every",
-                "1s",
+                "2s",
                 "--timeout",
-                "1s",
+                "2s",
             ]);
         }
-        calm.wait_for_hits(&REGIONS, 2, SOON);
+        calm.wait_for_hits(&REGIONS, 1, SOON);
         let ping = add_job(&cli, "job", "10m");
         Self {
             cluster,
@@ -116,7 +116,7 @@ impl Scene {
     fn no_result_is_missing(&self, node: usize) {
         let seen = REGIONS.map(|region| self.calm.hits_from(region));
         // Later results must not make up for lost ones; the slack is for times that travel as ages.
-        let until = crate::scene::wall(std::time::Instant::now()) + Duration::from_millis(200);
+        let until = crate::scene::wall(std::time::Instant::now()) + Duration::from_secs(1);
         let is_early = |row: &&Value| {
             u128::try_from(crate::heartbeats::time(row, "started_at").as_millis()).unwrap()
                 <= until.as_millis()

@@ -8,6 +8,7 @@ use serde_json::Value;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::target::Behaviour;
+use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use super::{Scene, pinging};
@@ -165,4 +166,31 @@ fn a_ping_whose_answer_was_lost_goes_to_the_next_leader() {
         2,
         "rather twice than never"
     );
+}
+
+#[test]
+fn up_applies_its_file_as_a_standby_and_starts_its_agents_when_it_leads() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 1);
+    let (keys, file) = (cluster.keys(), cluster.keys().with_file_name("jobs.yaml"));
+    fs::write(&file, "heartbeats: [{name: job, every: 1h}]").unwrap();
+    let [keys, file] = [keys, file].map(|path| path.display().to_string());
+    let mut up = Up::start(&Options::new().args(&[
+        "--store",
+        &database.url(),
+        "--keys",
+        &keys,
+        "-f",
+        &file,
+    ]));
+    wait::until_true("it stands by", SOON, || {
+        up.process().log().contains("Vigilmon stands by")
+    });
+    up.cli().ok(&["heartbeat", "remove", "job"]);
+
+    cluster.nodes[0].stop();
+    wait::until_true("its agents run", SOON, || {
+        up.process().log().contains("Vigilmon is ready")
+    });
+    assert_eq!(up.cli().rows(&["heartbeat", "list"]).len(), 0);
 }

@@ -57,6 +57,8 @@ fn all_problems_are_named_and_no_password() {
     }
     for wrong in [
         "mysql://u:hunter2@db/app",
+        "postgres://db/app&password=hunter2",
+        "postgres://db/app?sslrootcert=ca.pem;password=hunter2",
         "host=db password=hunter2",
         "postgres://u:hunter2/app",
         "postgres://u:hunter2.db:5432/app",
