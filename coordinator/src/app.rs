@@ -82,6 +82,7 @@ impl Coordinator {
                 }
                 Some(url) => {
                     process.folder.check_copied()?;
+                    tracing::info!(database = %url, "connecting to the database");
                     process.serve_http(listeners.http, listeners.metrics)?;
                     election::run(Arc::clone(&process), url, listeners.grpc).boxed()
                 }

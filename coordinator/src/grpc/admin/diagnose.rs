@@ -251,7 +251,7 @@ async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>, Statu
     for (one, unreachable) in all.iter().zip(unreachable) {
         let Identity { name, address } = &one.member.identity;
         let unreachable = unreachable.map(|error| {
-            (format!("cannot be reached: {error:#}"), "let its --grpc listen where the others reach it, and name that address with --advertise")
+            (format!("cannot be reached: {error:#}"), "if it runs, let its --grpc listen where the others reach it, and name that address with --advertise")
         });
         let concerns = one.concerns(&leader.member).into_iter().map(concern);
         found.extend(

@@ -48,7 +48,9 @@ pub enum DatabaseError {
     /// A statement failed, with this SQLSTATE.
     #[error("the database says: {text} ({code})")]
     Statement { code: String, text: String },
-    #[error("this coordinator no longer leads")]
+    #[error(
+        "the leader has lost its lease: the database is away, or another coordinator took over"
+    )]
     TermOver,
 }
 
