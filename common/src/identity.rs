@@ -313,6 +313,14 @@ pub fn receiver_key(row: &str, receiver: &str) -> String {
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
+/// The key of a digest: the same for the same rows, in any order.
+#[must_use]
+pub fn digest_key(mut rows: Vec<&str>) -> String {
+    rows.sort_unstable();
+    let hash = rows.into_iter().fold(Hash::of("digest"), Hash::text);
+    format!("msg_{:032x}", u128::from_be_bytes(first_16(&hash.end())))
+}
+
 /// SHA-256 over parts that cannot run into each other: each is preceded by its length, the first
 /// names the purpose.
 struct Hash(Sha256);

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use crate::incident::{
     Evidence, Incident, MonitorFacts, Standing, Subject, Transition, TransitionKind,
 };
+use crate::monitor::Severity;
 use crate::outcome::Reason;
 use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
@@ -337,6 +338,22 @@ impl Body {
 }
 
 impl Data {
+    /// How bad the incident or the warning is.
+    #[must_use]
+    pub fn severity(&self) -> Option<Severity> {
+        let of_incident = self.incident.as_ref().map(|it| &it.severity);
+        let of_warning = self.warning.as_ref().map(|it| &it.severity);
+        of_incident.or(of_warning)?.parse().ok()
+    }
+
+    /// The coordinator's address as its links have it, without a slash at its end.
+    #[must_use]
+    pub fn public_url(&self) -> Option<&str> {
+        let of_incident = self.incident.as_ref().map(|it| &it.url);
+        let of_warning = self.warning.as_ref().map(|it| &it.url);
+        of_incident.or(of_warning)?.rsplitn(3, '/').nth(2)
+    }
+
     /// As JSON, by itself.
     #[must_use]
     pub fn to_json(&self) -> String {

@@ -84,6 +84,15 @@ impl ChannelKind {
         }
     }
 
+    /// Whether people are disturbed by each message, so that a storm is summed up for them.
+    #[must_use]
+    pub const fn takes_digests(&self) -> bool {
+        match self {
+            Self::Post { .. } | Self::Email { .. } => true,
+            Self::Webhook { .. } | Self::Inbox => false,
+        }
+    }
+
     /// The words for the kinds that users may choose.
     #[must_use]
     pub fn choices() -> Vec<&'static str> {

@@ -21,6 +21,8 @@
 //! - A step waits outside of its line until it is due; then the owner of its incident is asked, and
 //!   the row that it answers with is sent like any other, or ends. A newer step of the same
 //!   incident to the same channel takes its place.
+//! - In a storm, a channel that people read gets what waits as one digest ([`pace`]). Its rows share
+//!   the attempt and the answer, and each is settled on its own.
 //! - A row that tells of a `channel test` is tried once and counts for nothing else.
 //!
 //! Every row ends as sent, suppressed, superseded or dead. After a crash the machine is filled
@@ -41,7 +43,9 @@ use crate::warning;
 mod answer;
 mod apart;
 mod copies;
+mod digests;
 mod effects;
+mod pace;
 mod queue;
 mod settled;
 mod step;
@@ -81,6 +85,9 @@ struct Entry {
 pub struct Delivery {
     entries: BTreeMap<u64, Entry>,
     queues: Queues,
+    takes_digests: BTreeSet<ChannelId>,
+    /// The other rows of each digest in flight, by its first.
+    digests: BTreeMap<u64, Vec<u64>>,
     /// When the fallback's copy of a row is due.
     copy_due: BTreeSet<(Time, u64)>,
     /// Settled rows that stay in the store while their subject goes on: delivered copies, since
@@ -130,10 +137,11 @@ impl Delivery {
         self.copies_due(&mut step);
         self.report_failing(&mut step);
         self.forget_old(&mut step);
-        let attempts = self.start_attempts(&mut step);
+        let (attempts, digests) = self.start_attempts(&mut step);
         self.queues.forget_idle_receivers();
         Effects {
             attempts,
+            digests,
             steps: self.waiting.take_due(now),
             changes: step.changes.into_values().collect(),
             reports: step.reports,
@@ -243,13 +251,26 @@ impl Delivery {
     }
 
     fn finished(&mut self, id: u64, answer: Answer, random: u64, step: &mut Step<'_>) {
-        let Some(entry) = self.entries.get_mut(&id).filter(|e| e.in_flight) else {
+        let Some(first) = self.entries.get(&id).filter(|e| e.in_flight) else {
+            return;
+        };
+        self.queues.landed(&first.row, next_at(&self.entries));
+        let others = self.digests.remove(&id).unwrap_or_default();
+        for id in [id].into_iter().chain(others) {
+            self.answered(id, answer.clone(), random, step);
+        }
+        step.reports.dedup();
+    }
+
+    fn answered(&mut self, id: u64, answer: Answer, random: u64, step: &mut Step<'_>) {
+        let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
         entry.in_flight = false;
         entry.tried_at = Some(step.now);
         let row = entry.row.clone();
-        self.queues.landed(&row, next_at(&self.entries));
+        self.queues
+            .set_in_flight(&row, false, next_at(&self.entries));
         match answer {
             Answer::Delivered => self.delivered(row, step),
             Answer::Failed(failure) => self.failed(row, failure, random, step),
@@ -394,18 +415,26 @@ impl Delivery {
         });
     }
 
-    fn start_attempts(&mut self, step: &mut Step<'_>) -> Vec<Row> {
-        let mut attempts = Vec::new();
+    fn start_attempts(&mut self, step: &mut Step<'_>) -> (Vec<Row>, Vec<Vec<Row>>) {
+        let (mut attempts, mut digests) = (Vec::new(), Vec::new());
         while let Some(id) = self.queues.start_next(step.now, |id| {
             self.entries.get(&id).map(|e| e.row.subject.clone())
         }) {
             self.split(id, step);
             if let Some(entry) = self.entries.get_mut(&id) {
                 entry.in_flight = true;
-                attempts.push(entry.row.clone());
+                let first = entry.row.clone();
+                let rows = self.gather(first, step);
+                if rows.len() == 1 {
+                    attempts.extend(rows);
+                } else {
+                    let others = rows[1..].iter().map(|row| row.id);
+                    self.digests.insert(id, others.collect());
+                    digests.push(rows);
+                }
             }
         }
-        attempts
+        (attempts, digests)
     }
 
     fn update(&mut self, row: Row) {

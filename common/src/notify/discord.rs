@@ -96,7 +96,9 @@ fn place(url: &Url) -> Option<Place> {
     (is_discord(url) || host == INVITES).then_some(Place::Page)
 }
 
-fn payload(message: &Message) -> String {
+/// The JSON that is posted for a message.
+#[must_use]
+pub fn payload(message: &Message) -> String {
     let title = format!("{} {}", message.marker.sign(), message.title);
     let title = fit(&title, TITLE_MAX);
     let link = message.link.as_deref().and_then(chat::link);

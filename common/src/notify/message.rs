@@ -12,10 +12,12 @@ use std::time::Duration;
 use url::Url;
 
 use crate::duration;
+use crate::monitor::Severity;
 use crate::name::Region;
 use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, TransitionPart};
 use crate::time::Time;
 
+mod digest;
 mod heartbeat;
 mod warning;
 
@@ -37,6 +39,8 @@ pub struct Message {
     pub link: Option<String>,
     /// What the link leads to: `incident`, `monitor`.
     pub link_to: &'static str,
+    /// How bad its subject is; a test has none.
+    pub severity: Option<Severity>,
 }
 
 /// One fact.
@@ -76,6 +80,7 @@ impl Message {
         let incident = data.incident.as_ref().map(|incident| &incident.url);
         let warning = || data.warning.as_ref().map(|warning| &warning.url);
         message.link = incident.or_else(warning).cloned();
+        message.severity = data.severity();
         if data.warning.is_some() {
             message.link_to = "monitor";
         }
@@ -102,6 +107,7 @@ impl Message {
             facts: Vec::new(),
             link: None,
             link_to: "incident",
+            severity: None,
         }
     }
 

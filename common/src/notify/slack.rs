@@ -86,7 +86,9 @@ fn place(url: &Url) -> Option<Place> {
     }
 }
 
-fn payload(message: &Message) -> String {
+/// The JSON that is posted for a message.
+#[must_use]
+pub fn payload(message: &Message) -> String {
     let title = format!("{} {}", message.marker.sign(), message.title);
     let link = message.link.as_deref().and_then(chat::link);
     let link = link.map(|link| link.replace('&', "&amp;"));

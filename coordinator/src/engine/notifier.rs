@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use vigilmon_common::id::ChannelId;
-use vigilmon_common::incident::Subject;
+use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::notify::steps;
@@ -33,6 +33,11 @@ impl Notifier for Sender {
 impl Channels for Handle {
     fn channel(&self, id: ChannelId) -> Option<Channel> {
         self.directory().read().channels().get(&id).cloned()
+    }
+
+    fn down_now(&self) -> Option<usize> {
+        let open = self.incidents(true);
+        Some(open.iter().filter(|one| one.scope == Scope::Global).count())
     }
 
     fn next_row(&self) -> u64 {

@@ -27,6 +27,15 @@ pub struct Senders {
     inbox: Inbox,
 }
 
+/// What goes out as one message.
+pub(super) struct Attempt<'a> {
+    /// At least one; several make a digest.
+    pub(super) rows: &'a [Row],
+    /// The channels that could not deliver them.
+    pub(super) copy_of: Option<String>,
+    pub(super) down_now: Option<usize>,
+}
+
 impl Senders {
     /// Senders that reach what `addresses` allows, and the relay, if there is one.
     ///
@@ -46,16 +55,15 @@ impl Senders {
         })
     }
 
-    /// Sends a row's message. `copy_of` is the name of the channel that could not deliver it.
+    /// Sends the message of an attempt.
     pub(super) async fn send(
         &self,
         channel: &Channel,
-        row: &Row,
-        copy_of: Option<&str>,
+        attempt: &Attempt<'_>,
         now: Time,
     ) -> Attempted {
         fault::point("before-send");
-        let attempted = self.try_send(channel, row, copy_of, now).await;
+        let attempted = self.try_send(channel, attempt, now).await;
         fault::point("after-send");
         attempted.unwrap_or_else(Attempted::failed)
     }
@@ -63,11 +71,14 @@ impl Senders {
     async fn try_send(
         &self,
         channel: &Channel,
-        row: &Row,
-        copy_of: Option<&str>,
+        attempt: &Attempt<'_>,
         now: Time,
     ) -> Result<Attempted, Failure> {
         let poster = &self.poster;
+        let row = &attempt.rows[0];
+        if attempt.rows.len() > 1 && !channel.kind.takes_digests() {
+            return Err(Failure::transient("the channel changed its kind meanwhile"));
+        }
         let to_one = row.recipients.only.is_some();
         if to_one && !matches!(channel.kind, ChannelKind::Email { .. }) {
             let why = "the channel sends no mail any more".to_owned();
@@ -79,18 +90,18 @@ impl Senders {
                 webhook::send(poster, &url, &secret, &row.key, &row.body, now).await
             }
             ChannelKind::Post { service, url, .. } => {
-                let (url, message) = (self.unseal(url)?, message(row, copy_of)?);
+                let (url, message) = (self.unseal(url)?, self.message(attempt)?);
                 poster.send(service, &url, &message, now).await
             }
             ChannelKind::Email { to } => match &self.mailer {
-                Some(mailer) => mailer.send(to, row, &message(row, copy_of)?).await,
+                Some(mailer) => mailer.send(to, attempt.rows, &self.message(attempt)?).await,
                 None => {
                     let text = "no mail relay is set; start with VIGILMON_SMTP_URL";
                     return Err(Failure::transient(text));
                 }
             },
             ChannelKind::Inbox => {
-                let message = message(row, copy_of)?;
+                let message = self.message(attempt)?;
                 self.inbox.take(InboxMessage {
                     key: row.key.clone(),
                     at: now,
@@ -103,6 +114,15 @@ impl Senders {
         })
     }
 
+    fn message(&self, attempt: &Attempt<'_>) -> Result<Message, Failure> {
+        let copy_of = attempt.copy_of.as_deref();
+        let [row] = attempt.rows else {
+            let bodies: Result<Vec<Body>, _> = attempt.rows.iter().map(body).collect();
+            return Ok(Message::digest(&bodies?, attempt.down_now, copy_of));
+        };
+        Ok(Message::render(&body(row)?, &row.region_names, copy_of))
+    }
+
     /// A secret that cannot be opened waits for the operator to bring the right key.
     fn unseal(&self, sealed: &Sealed) -> Result<Zeroizing<String>, Failure> {
         let opened = self.key.unseal_text(&sealed.0);
@@ -110,10 +130,9 @@ impl Senders {
     }
 }
 
-fn message(row: &Row, copy_of: Option<&str>) -> Result<Message, Failure> {
-    let body = Body::from_json(&row.body).map_err(|error| {
+fn body(row: &Row) -> Result<Body, Failure> {
+    Body::from_json(&row.body).map_err(|error| {
         let text = format!("its body cannot be read: {error}");
         Failure::new(FailureKind::Permanent, text)
-    })?;
-    Ok(Message::render(&body, &row.region_names, copy_of))
+    })
 }

@@ -10,6 +10,7 @@ use askama::Template;
 use lettre::Address;
 use lettre::message::header::{HeaderName, HeaderValue};
 use lettre::message::{Mailbox, Message as Mail, MultiPart};
+use vigilmon_common::identity::digest_key;
 use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, Refusal};
 use vigilmon_common::notify::message::{Fact, Message};
 use vigilmon_common::notify::row::{Recipients, Row, RowSubject};
@@ -62,8 +63,9 @@ impl Mailer {
         Ok(Self { sessions, from })
     }
 
-    /// Sends one mail to those of a channel's receivers to whom the row goes.
-    pub(super) async fn send(&self, to: &[String], row: &Row, message: &Message) -> Attempted {
+    /// Sends one mail to those of a channel's receivers to whom the rows go: the same for all of them.
+    pub(super) async fn send(&self, to: &[String], rows: &[Row], message: &Message) -> Attempted {
+        let row = &rows[0];
         let receivers = match receivers(to, &row.recipients) {
             Ok(receivers) => receivers,
             Err(text) => return Attempted::failed(Failure::new(FailureKind::Permanent, text)),
@@ -83,7 +85,7 @@ impl Mailer {
             .into_iter()
             .partition(|receiver| address::needs_utf8(&receiver.address));
         for group in [plain, utf8].iter().filter(|group| !group.is_empty()) {
-            let answers = self.send_to(&mut session, group, row, message).await;
+            let answers = self.send_to(&mut session, group, rows, message).await;
             outcome.add(group, answers);
         }
         session.leave().await;
@@ -95,7 +97,7 @@ impl Mailer {
         &self,
         session: &mut Session<'_>,
         to: &[Receiver],
-        row: &Row,
+        rows: &[Row],
         message: &Message,
     ) -> Result<Answers, Failure> {
         let addresses: Vec<Address> = to.iter().map(|one| one.address.clone()).collect();
@@ -109,23 +111,29 @@ impl Mailer {
                 taken: None,
             });
         }
-        let mail = self.compose(&addresses, row, message);
+        let mail = self.compose(&addresses, rows, message);
         let mail = mail.map_err(|text| Failure::new(FailureKind::Permanent, text))?;
         let text = mail.formatted();
         session.send(&self.from.email, &addresses, &text).await
     }
 
-    fn compose(&self, to: &[Address], row: &Row, message: &Message) -> Result<Mail, String> {
+    fn compose(&self, to: &[Address], rows: &[Row], message: &Message) -> Result<Mail, String> {
+        let row = &rows[0];
+        let key = match rows {
+            [row] => row.key.clone(),
+            _ => digest_key(rows.iter().map(|row| row.key.as_str()).collect()),
+        };
         let domain = self.from.email.domain();
         let mut mail = Mail::builder()
             .from(self.from.clone())
             .subject(one_line(&message.title))
             .date(sent_at(row))
-            .message_id(Some(format!("<{}@{domain}>", row.key)))
+            .message_id(Some(format!("<{key}@{domain}>")))
             .raw_header(raw("Auto-Submitted", "auto-generated"))
             .raw_header(raw("X-Auto-Response-Suppress", "All"));
         // Mail programs show what is about one thing together.
         mail = match &row.subject {
+            _ if rows.len() > 1 => mail,
             RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
             RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
             RowSubject::Test(_) => mail,

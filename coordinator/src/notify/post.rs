@@ -24,8 +24,8 @@ use vigilmon_common::time::Time;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How much of an answer is read, so that the connection can serve again; the rest is dropped.
 const ANSWER_MAX: usize = 16 * 1024;
-/// Idle connections kept per receiver.
-const IDLE_MAX: usize = 2;
+/// Idle connections kept per receiver: all attempts that share a commit are idle during it.
+const IDLE_MAX: usize = 64;
 
 /// Posts JSON to receivers.
 pub(super) struct Poster {

@@ -29,7 +29,7 @@ pub(super) fn records(
             Change::Save(row) | Change::Settle(row) => row,
             Change::Forget(_) => return None,
         };
-        let tried = finished.filter(|f| f.row == row.id);
+        let tried = finished.filter(|f| f.rows.contains(&row.id));
         let (result, detail) = match &row.state {
             RowState::Pending => (DeliveryResult::Failed, tried?.met.detail.clone()),
             RowState::Sent(_) => (DeliveryResult::Sent, tried?.met.detail.clone()),

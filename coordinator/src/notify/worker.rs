@@ -5,7 +5,7 @@
 //! would be ahead of the disk. Rows that the engine could not hand over, because the mailbox was
 //! full, are read from the store instead; none is lost.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::sync::oneshot;
-use tokio::task::{Id, JoinSet};
+use tokio::task::{Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Channel;
@@ -25,7 +25,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock, Stopwatch};
 use vigilmon_runtime::random;
 
-use super::attempt::Senders;
+use super::attempt::{Attempt, Senders};
 use super::mailbox::{Event, Mailbox, Waiting};
 use super::outbox::Outbox;
 use super::record::{records, subject};
@@ -46,6 +46,11 @@ const WAITING_MAX: usize = 1000;
 pub trait Channels: Send + Sync {
     /// A channel as it stands.
     fn channel(&self, id: ChannelId) -> Option<Channel>;
+
+    /// How many monitors and heartbeats are down, where that is known.
+    fn down_now(&self) -> Option<usize> {
+        None
+    }
 
     /// A number for a new row.
     fn next_row(&self) -> u64;
@@ -83,8 +88,8 @@ pub struct Worker {
     metrics: Arc<Metrics>,
     shared: Arc<Shared>,
     attempts: JoinSet<Finished>,
-    /// Which row each attempt is of.
-    rows: HashMap<Id, u64>,
+    /// Which rows each attempt carries.
+    rows: HashMap<Id, Vec<u64>>,
     lease: Option<Arc<Lease>>,
 }
 
@@ -97,7 +102,7 @@ struct Shared {
 
 /// An attempt that has ended.
 pub(super) struct Finished {
-    pub(super) row: u64,
+    pub(super) rows: BTreeSet<u64>,
     pub(super) at: Time,
     pub(super) took: Duration,
     pub(super) met: Attempted,
@@ -144,13 +149,16 @@ impl Worker {
                 biased;
                 () = stop.cancelled() => return self.drain().await,
                 Some(event) = mailbox.events.recv() => match event {
-                    Event::Added(rows) => self.apply(Input::Added(rows), None).await?,
-                    Event::ChannelSaved(id) => self.apply(Input::ChannelSaved(id), None).await?,
+                    Event::Added(rows) => self.apply(Input::Added(rows)).await?,
+                    Event::ChannelSaved(id) => self.apply(Input::ChannelSaved(id)).await?,
                     Event::Waiting(id, reply) => self.tell_waiting(id, reply),
                 },
                 () = mailbox.missed.wait() => self.reload(&mut mailbox).await?,
-                Some(ended) = self.attempts.join_next_with_id() => self.landed(ended).await?,
-                () = tokio::time::sleep(nap) => self.apply(Input::Tick, None).await?,
+                Some(ended) = self.attempts.join_next_with_id() => {
+                    let inputs = self.landed(ended);
+                    self.apply_all(inputs).await?;
+                }
+                () = tokio::time::sleep(nap) => self.apply(Input::Tick).await?,
             }
         }
     }
@@ -160,7 +168,7 @@ impl Worker {
         if !rows.is_empty() {
             tracing::info!(rows = rows.len(), "outbox taken up");
         }
-        self.apply(Input::Added(rows), None).await
+        self.apply(Input::Added(rows)).await
     }
 
     /// What is in the mailbox is in the store as well.
@@ -180,7 +188,7 @@ impl Worker {
             self.tell_waiting(id, reply);
         }
         for id in saved {
-            self.apply(Input::ChannelSaved(id), None).await?;
+            self.apply(Input::ChannelSaved(id)).await?;
         }
         Ok(())
     }
@@ -191,7 +199,10 @@ impl Worker {
             .machine
             .waiting_for(channel)
             .map(|(row, in_flight)| Waiting {
-                row: row.clone(),
+                row: Row {
+                    next_at: self.machine.next_attempt(row),
+                    ..row.clone()
+                },
                 subject: String::new(),
                 in_flight,
             })
@@ -210,51 +221,77 @@ impl Worker {
         wait.unwrap_or(SLEEP_MAX).min(SLEEP_MAX)
     }
 
-    async fn landed(
+    /// This attempt and all others that have ended by now: they share a commit.
+    fn landed(
         &mut self,
-        ended: Result<(Id, Finished), tokio::task::JoinError>,
-    ) -> anyhow::Result<()> {
-        let finished = match ended {
-            Ok((id, finished)) => {
-                self.rows.remove(&id);
-                finished
-            }
-            Err(error) => {
-                let Some(row) = self.rows.remove(&error.id()) else {
-                    return Ok(());
-                };
+        first: Result<(Id, Finished), JoinError>,
+    ) -> Vec<(Input, Option<Finished>)> {
+        let others = std::iter::from_fn(|| self.attempts.try_join_next_with_id());
+        let input = |ended: Result<(Id, Finished), JoinError>| {
+            let task = ended.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
+            let rows = self.rows.remove(&task)?;
+            let row = *rows.first()?;
+            let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
                 tracing::error!(row, %error, "an attempt to notify broke down");
                 Finished {
-                    row,
+                    rows: rows.into_iter().collect(),
                     at: self.shared.clock.now(),
                     took: Duration::ZERO,
                     met: Attempted::failed(Failure::transient("the attempt broke down")),
                 }
+            });
+            let (answer, random) = (finished.met.answer.clone(), random::number());
+            Some((
+                Input::Finished {
+                    row,
+                    answer,
+                    random,
+                },
+                Some(finished),
+            ))
+        };
+        [first]
+            .into_iter()
+            .chain(others)
+            .filter_map(input)
+            .collect()
+    }
+
+    async fn apply(&mut self, input: Input) -> anyhow::Result<()> {
+        let named: BTreeSet<ChannelId> = match &input {
+            Input::Added(rows) => {
+                let named = rows
+                    .iter()
+                    .flat_map(|row| [Some(row.channel), row.fallback]);
+                named.flatten().collect()
             }
+            Input::ChannelSaved(id) => [*id].into(),
+            _ => BTreeSet::new(),
         };
-        let input = Input::Finished {
-            row: finished.row,
-            answer: finished.met.answer.clone(),
-            random: random::number(),
-        };
-        self.apply(input, Some(finished)).await
+        for id in named {
+            let channel = self.shared.channels.channel(id);
+            let takes_digests = channel.is_some_and(|channel| channel.kind.takes_digests());
+            self.machine.set_takes_digests(id, takes_digests);
+        }
+        self.apply_all(vec![(input, None)]).await
     }
 
     /// Decides, commits, and only then acts.
-    async fn apply(&mut self, input: Input, finished: Option<Finished>) -> anyhow::Result<()> {
-        let effects = self.decide(input, finished).await?;
+    async fn apply_all(&mut self, inputs: Vec<(Input, Option<Finished>)>) -> anyhow::Result<()> {
+        let effects = self.decide(inputs).await?;
         // Attempts first: the engine may be busy with something large.
-        for row in effects.attempts {
-            let id = row.id;
+        let alone = effects.attempts.into_iter().map(|row| vec![row]);
+        for rows in alone.chain(effects.digests) {
+            let ids = rows.iter().map(|row| row.id).collect();
             let shared = Arc::clone(&self.shared);
             let lease = self.lease.clone();
-            let mut attempt = Box::pin(async move { attempt(&shared, row).await });
+            let mut attempt = Box::pin(async move { attempt(&shared, &rows).await });
             // Asked before each step of an attempt: the process may have stood still since the last.
             let task = self.attempts.spawn(poll_fn(move |context| match &lease {
                 Some(lease) if !lease.holds() => Poll::Pending,
                 _ => attempt.as_mut().poll(context),
             }));
-            self.rows.insert(task.id(), id);
+            self.rows.insert(task.id(), ids);
         }
         for row in effects.steps {
             self.shared.channels.step_due(row).await;
@@ -265,23 +302,26 @@ impl Worker {
         Ok(())
     }
 
-    async fn decide(
-        &mut self,
-        input: Input,
-        finished: Option<Finished>,
-    ) -> anyhow::Result<Effects> {
+    async fn decide(&mut self, inputs: Vec<(Input, Option<Finished>)>) -> anyhow::Result<Effects> {
         let (now, clock_set) = self.steps.now();
         let channels = Arc::clone(&self.shared.channels);
         let mut ids = || channels.next_row();
         let mut effects = Effects::default();
-        for input in clock_set.map(Input::ClockSet).into_iter().chain([input]) {
-            effects.then(self.machine.on(input, now, &mut ids));
+        // Of several changes to one row the last counts.
+        let mut changes = BTreeMap::new();
+        let mut log = Vec::new();
+        let clock_set = clock_set.map(|by| (Input::ClockSet(by), None));
+        for (input, finished) in clock_set.into_iter().chain(inputs) {
+            let mut more = self.machine.on(input, now, &mut ids);
+            log.extend(records(&more.changes, finished.as_ref(), now));
+            changes.extend(more.changes.drain(..).map(|change| (change.row(), change)));
+            effects.then(more);
         }
-        let changes = std::mem::take(&mut effects.changes);
         if !changes.is_empty() {
-            let records = records(&changes, finished.as_ref(), now);
-            self.count(&records);
-            self.outbox.commit(changes, records).await?;
+            self.count(&log);
+            self.outbox
+                .commit(changes.into_values().collect(), log)
+                .await?;
         }
         self.gauge();
         Ok(effects)
@@ -309,16 +349,11 @@ impl Worker {
         tokio::pin!(limit);
         loop {
             tokio::select! {
-                ended = self.attempts.join_next() => match ended {
-                    Some(Ok(finished)) => {
-                        let input = Input::Finished {
-                            row: finished.row,
-                            answer: finished.met.answer.clone(),
-                            random: random::number(),
-                        };
-                        self.decide(input, Some(finished)).await?;
+                ended = self.attempts.join_next_with_id() => match ended {
+                    Some(ended) => {
+                        let inputs = self.landed(ended);
+                        self.decide(inputs).await?;
                     }
-                    Some(Err(_)) => {}
                     None => return Ok(()),
                 },
                 () = &mut limit => {
@@ -360,7 +395,9 @@ impl Worker {
     }
 }
 
-async fn attempt(shared: &Shared, row: Row) -> Finished {
+/// Sends one row, or several of one channel as a digest.
+async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
+    let row = &rows[0];
     let at = shared.clock.now();
     let watch = Stopwatch::start();
     let met = match shared.channels.channel(row.channel) {
@@ -370,22 +407,38 @@ async fn attempt(shared: &Shared, row: Row) -> Finished {
             ..
         }) => Attempted::withheld(format!("the channel is off: {why}")),
         Some(channel) => {
-            let copy_of = match row.purpose {
-                Purpose::Notice | Purpose::Step => None,
-                Purpose::Fallback(of) => shared.channels.channel(of),
+            let is_digest = rows.len() > 1;
+            let attempt = Attempt {
+                rows,
+                copy_of: copies_of(&*shared.channels, rows),
+                down_now: is_digest.then(|| shared.channels.down_now()).flatten(),
             };
-            let copy_of = copy_of.as_ref().map(|of| of.name.as_str());
-            let met = shared.senders.send(&channel, &row, copy_of, at).await;
-            log(&channel, &row, &met, watch.elapsed());
+            let mut met = shared.senders.send(&channel, &attempt, at).await;
+            if is_digest {
+                met.detail = format!("{} (in a summary of {})", met.detail, rows.len());
+            }
+            log(&channel, row, &met, watch.elapsed());
             met
         }
     };
     Finished {
-        row: row.id,
+        rows: rows.iter().map(|row| row.id).collect(),
         at,
         took: watch.elapsed(),
         met,
     }
+}
+
+/// The names of the channels that could not deliver these rows themselves.
+fn copies_of(channels: &dyn Channels, rows: &[Row]) -> Option<String> {
+    let origin = |row: &Row| match row.purpose {
+        Purpose::Fallback(of) => Some(of),
+        _ => None,
+    };
+    let origins: BTreeSet<ChannelId> = rows.iter().filter_map(origin).collect();
+    let origins = origins.into_iter().filter_map(|id| channels.channel(id));
+    let names: Vec<String> = origins.map(|channel| channel.name.to_string()).collect();
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 fn log(channel: &Channel, row: &Row, met: &Attempted, took: Duration) {

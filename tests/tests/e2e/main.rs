@@ -42,6 +42,7 @@ mod scene;
 mod secrets;
 mod service;
 mod status_pages;
+mod storms;
 mod tokens;
 mod uptime;
 mod visit;

@@ -35,6 +35,8 @@ pub struct Effects {
     pub changes: Vec<Change>,
     /// Try these; each answer comes back as [`Input::Finished`].
     pub attempts: Vec<Row>,
+    /// Try each of these as one message; its answer comes back under the number of its first row.
+    pub digests: Vec<Vec<Row>>,
     /// Steps that are due: ask the owners of their incidents. Each stores its answer, and the row as
     /// it then is comes back as [`Input::Added`].
     pub steps: Vec<Row>,
@@ -47,6 +49,7 @@ impl Effects {
     pub fn then(&mut self, later: Self) {
         self.changes.extend(later.changes);
         self.attempts.extend(later.attempts);
+        self.digests.extend(later.digests);
         self.steps.extend(later.steps);
         self.reports.extend(later.reports);
     }
@@ -61,6 +64,17 @@ pub enum Change {
     Settle(Row),
     /// The row, settled and saved earlier, is needed no more: it leaves the outbox.
     Forget(u64),
+}
+
+impl Change {
+    /// The number of its row.
+    #[must_use]
+    pub const fn row(&self) -> u64 {
+        match self {
+            Self::Save(row) | Self::Settle(row) => row.id,
+            Self::Forget(id) => *id,
+        }
+    }
 }
 
 /// What the fleet must know of a channel.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::pace::Pace;
 use crate::id::ChannelId;
 use crate::notify::row::{Row, RowSubject};
 use crate::time::Time;
@@ -75,6 +76,9 @@ pub(super) struct ChannelQueue {
     pub(super) held_until: Option<Time>,
     /// Heads of lines by the time at which they are due.
     due: BTreeSet<(Time, u64)>,
+    /// The same of tests, which wait for no digest.
+    tests: BTreeSet<(Time, u64)>,
+    pub(super) pace: Pace,
     in_flight: usize,
     pending: usize,
 }
@@ -90,8 +94,12 @@ impl ChannelQueue {
 
     /// When it wants to start its next attempt, slots permitting.
     fn next_start(&self) -> Option<Time> {
-        let (due, _) = self.due.first()?;
-        Some(self.held_until.map_or(*due, |until| until.max(*due)))
+        let due = match (self.tests.first(), self.due.first()) {
+            (Some((due, _)), _) => Some(*due),
+            (None, Some((due, _))) => self.pace.next_digest().max(Some(*due)),
+            (None, None) => return None,
+        };
+        due.max(self.held_until)
     }
 }
 
@@ -154,8 +162,13 @@ impl Queues {
         for queue in self.queues.values_mut() {
             queue.failing_since = queue.failing_since.map(|at| at.moved(by_millis));
             queue.held_until = queue.held_until.map(|at| at.moved(by_millis));
-            let due = std::mem::take(&mut queue.due).into_iter();
-            queue.due = due.map(|(at, id)| (at.moved(by_millis), id)).collect();
+            queue.pace.clock_set(by_millis);
+            for due in [&mut queue.due, &mut queue.tests] {
+                *due = due
+                    .iter()
+                    .map(|(at, id)| (at.moved(by_millis), *id))
+                    .collect();
+            }
         }
         for line in self.lines.values_mut() {
             line.armed = line.armed.map(|(at, id)| (at.moved(by_millis), id));
@@ -204,8 +217,19 @@ impl Queues {
         {
             *under_way = under_way.saturating_sub(1);
         }
+        self.set_in_flight(row, false, next_at);
+    }
+
+    /// Marks the line of a row. By itself this takes no slot: the rows of a digest share one.
+    pub(super) fn set_in_flight(
+        &mut self,
+        row: &Row,
+        in_flight: bool,
+        next_at: impl Fn(u64) -> Time,
+    ) {
+        let key = key(row);
         if let Some(line) = self.lines.get_mut(&key) {
-            line.in_flight = false;
+            line.in_flight = in_flight;
         }
         self.arm(&key, next_at);
     }
@@ -221,6 +245,16 @@ impl Queues {
             .lines
             .get(&(subject.clone(), Destination::whole(channel)));
         line.map_or_else(Vec::new, |l| l.rows.iter().map(|(_, id)| *id).collect())
+    }
+
+    /// The numbers of the rows in this row's line, in order.
+    pub(super) fn line(&self, row: &Row) -> Vec<u64> {
+        let line = self.lines.get(&key(row));
+        line.map_or_else(Vec::new, |l| l.rows.iter().map(|(_, id)| *id).collect())
+    }
+
+    pub(super) fn next_digest(&self, to: &Destination) -> Option<Time> {
+        self.queues.get(to)?.pace.next_digest()
     }
 
     /// Whether any row about this is in line.
@@ -253,7 +287,7 @@ impl Queues {
         let (_, to) = starts.min_by_key(|(start, _)| *start)?;
         let to = to.clone();
         let queue = self.queue(&to);
-        let (_, id) = queue.due.pop_first()?;
+        let (_, id) = queue.tests.pop_first().or_else(|| queue.due.pop_first())?;
         queue.in_flight += 1;
         self.in_flight += 1;
         if to.receiver.is_some() {
@@ -292,13 +326,17 @@ impl Queues {
             return;
         };
         let queue = self.queues.entry(key.1.clone()).or_default();
+        let due = match key.0 {
+            RowSubject::Test(_) => &mut queue.tests,
+            RowSubject::Incident(_) | RowSubject::Warning(_) => &mut queue.due,
+        };
         if let Some(armed) = line.armed.take() {
-            queue.due.remove(&armed);
+            due.remove(&armed);
         }
         match line.rows.first() {
             Some((_, id)) if !line.in_flight => {
                 let armed = (next_at(*id), *id);
-                queue.due.insert(armed);
+                due.insert(armed);
                 line.armed = Some(armed);
             }
             Some(_) => {}

@@ -9,6 +9,7 @@ use crate::notify::testkit::{START, channel_id};
 mod random;
 mod receivers;
 mod steps;
+mod storms;
 
 const A: u8 = 1;
 const B: u8 = 2;
@@ -47,6 +48,7 @@ struct Desk {
     reports: Vec<Report>,
     /// Steps whose owners were asked.
     asked: Vec<Row>,
+    digests: Vec<Vec<u64>>,
     random: u64,
 }
 
@@ -60,6 +62,7 @@ impl Desk {
             log: BTreeMap::new(),
             reports: Vec::new(),
             asked: Vec::new(),
+            digests: Vec::new(),
             random: 0,
         }
     }
@@ -90,6 +93,8 @@ impl Desk {
         }
         self.reports.extend(effects.reports);
         self.asked.extend(effects.steps);
+        self.digests
+            .extend(effects.digests.into_iter().map(self::ids));
         effects.attempts
     }
 

@@ -22,7 +22,7 @@ async fn send(relay: &Relay) -> Attempted {
         "ops@example.com".to_owned(),
         "on-call@example.com".to_owned(),
     ];
-    mailer.send(&to, &row, &message).await
+    mailer.send(&to, std::slice::from_ref(&row), &message).await
 }
 
 #[tokio::test]
@@ -145,16 +145,20 @@ async fn a_row_of_one_receiver_goes_to_it_alone_and_not_when_it_has_left_the_cha
     let message = Message::render(&body, &BTreeMap::new(), None);
     let to = ["A@Example.com".to_owned(), "b@example.com".to_owned()];
     row.recipients.only = Some("a@example.com".to_owned());
-    let sent = mailer.send(&to, &row, &message).await;
+    let sent = mailer.send(&to, std::slice::from_ref(&row), &message).await;
     assert_eq!(sent.answer, Answer::Delivered, "{}", sent.detail);
     assert_eq!(relay.taken()[0].to, ["RCPT TO:<A@Example.com>"]);
-    let sent = mailer.send(&to[1..], &row, &message).await;
+    let sent = mailer
+        .send(&to[1..], std::slice::from_ref(&row), &message)
+        .await;
     assert!(matches!(sent.answer, Answer::Withheld(_)), "{sent:?}");
     row.recipients.only = None;
     row.recipients.without = vec!["a@example.com".to_owned()];
-    mailer.send(&to, &row, &message).await;
+    mailer.send(&to, std::slice::from_ref(&row), &message).await;
     assert_eq!(relay.taken()[1].to, ["RCPT TO:<b@example.com>"]);
-    let sent = mailer.send(&to[..1], &row, &message).await;
+    let sent = mailer
+        .send(&to[..1], std::slice::from_ref(&row), &message)
+        .await;
     assert!(matches!(sent.answer, Answer::Withheld(_)), "{sent:?}");
 }
 
@@ -170,7 +174,7 @@ async fn a_relay_that_is_not_there_may_come_back() {
         None,
     );
     let sent = mailer
-        .send(&["ops@example.com".to_owned()], &row(1, 1), &message)
+        .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
         .await;
     let Answer::Failed(failure) = sent.answer else {
         panic!("sent");
@@ -189,7 +193,7 @@ async fn nothing_is_sent_in_the_clear_unless_that_was_asked_for() {
         None,
     );
     let sent = mailer
-        .send(&["ops@example.com".to_owned()], &row(1, 1), &message)
+        .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
         .await;
     assert!(matches!(sent.answer, Answer::Failed(_)), "{sent:?}");
     assert!(relay.taken().is_empty());

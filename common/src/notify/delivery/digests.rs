@@ -1,0 +1,77 @@
+//! Which rows share an attempt in a storm.
+
+use super::{ChannelId, Delivery, Destination, Row, RowSubject, Step, Time, next_at};
+
+/// Most rows of one digest, since they are settled in one commit. The rest follows at once.
+pub(super) const DIGEST_MAX: usize = 5_000;
+
+impl Delivery {
+    /// Says whether a channel gets digests in a storm. By default it gets every row by itself.
+    pub fn set_takes_digests(&mut self, channel: ChannelId, takes_digests: bool) {
+        if takes_digests {
+            self.takes_digests.insert(channel);
+        } else if self.takes_digests.remove(&channel) {
+            for to in self.queues.destinations(channel) {
+                self.queues.queue(&to).pace = Default::default();
+            }
+        }
+    }
+
+    /// When a row is tried at the earliest, with the wait for a digest.
+    #[must_use]
+    pub fn next_attempt(&self, row: &Row) -> Time {
+        let digest = self.queues.next_digest(&Destination::of(row));
+        let digest = digest.filter(|_| self.is_paced(row));
+        digest.map_or(row.next_at, |at| at.max(row.next_at))
+    }
+
+    fn is_paced(&self, row: &Row) -> bool {
+        self.takes_digests.contains(&row.channel) && !matches!(row.subject, RowSubject::Test(_))
+    }
+
+    /// The rows of the attempt that begins with `first`.
+    pub(super) fn gather(&mut self, first: Row, step: &mut Step<'_>) -> Vec<Row> {
+        if !self.is_paced(&first) {
+            return vec![first];
+        }
+        let to = Destination::of(&first);
+        let queue = self.queues.queue(&to);
+        // A digest that failed stays one, however long its backoff is.
+        let is_retry = first.attempts > 0 || queue.failing_since.is_some();
+        let has_waited = |next| is_retry || first.next_at <= next;
+        let is_storm = queue.pace.next_digest().is_some_and(has_waited);
+        let mut rows = vec![first];
+        if !is_storm || self.add_waiting(&mut rows, &to, step) {
+            self.queues.queue(&to).pace.sent(rows.len(), step.now);
+        }
+        rows
+    }
+
+    /// Adds whole lines, so that an end does not wait another minute behind its beginning. Returns
+    /// whether all found room: one mail has one list of receivers.
+    fn add_waiting(&mut self, rows: &mut Vec<Row>, to: &Destination, step: &mut Step<'_>) -> bool {
+        let heads = [rows[0].id].into_iter().chain(self.queues.waiting(to));
+        let heads = heads.filter_map(|id| self.entries.get(&id));
+        let lines: Vec<Vec<u64>> = heads.map(|head| self.queues.line(&head.row)).collect();
+        let mut is_complete = true;
+        for line in lines {
+            for id in line {
+                self.split(id, step);
+                let Some(entry) = self.entries.get_mut(&id).filter(|e| !e.in_flight) else {
+                    continue;
+                };
+                if rows.len() == DIGEST_MAX || entry.row.recipients != rows[0].recipients {
+                    // One that waits for its own retry must not suspend the pace until then.
+                    is_complete &= entry.row.next_at > step.now;
+                    break;
+                }
+                entry.in_flight = true;
+                let row = entry.row.clone();
+                self.queues
+                    .set_in_flight(&row, true, next_at(&self.entries));
+                rows.push(row);
+            }
+        }
+        is_complete
+    }
+}

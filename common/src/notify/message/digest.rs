@@ -1,0 +1,217 @@
+//! One message for many events. Each incident and each warning is counted exactly once.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::{Body, Marker, Message};
+
+/// Room for one list of names. Services cut a fact at about 1000, and names would vanish uncounted.
+const LIST_MAX: usize = 900;
+/// Room for all lists: Slack's text ends at 3000.
+const LISTS_MAX: usize = 2_200;
+
+/// What became of a subject, the most urgent first.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Group {
+    Down,
+    StillDown,
+    System,
+    Regional,
+    Warned,
+    DownAndUp,
+    Recovered,
+    Closed,
+    Updated,
+}
+
+impl Group {
+    fn of(body: &Body) -> Self {
+        let data = &body.data;
+        let Some(incident) = &data.incident else {
+            let lasted = data.warning.as_ref().and_then(|it| it.duration_seconds);
+            return lasted.map_or(Self::Warned, |_| Self::Closed);
+        };
+        let kind = data.transition.as_ref().map_or("", |it| &it.kind);
+        match (kind, incident.resolution.as_deref()) {
+            ("resolved", Some("recovered" | "refuted") | None) => Self::Recovered,
+            ("resolved", Some(_)) => Self::Closed,
+            _ if body.event == "incident.reminder" => Self::StillDown,
+            ("acknowledged" | "commented", _) if body.event == "incident.updated" => Self::Updated,
+            _ if data.system.is_some() => Self::System,
+            _ if incident.scope == "regional" => Self::Regional,
+            _ => Self::Down,
+        }
+    }
+
+    /// With a later event of the same subject: a comment or a recovery hides no outage.
+    fn then(self, later: Self) -> Self {
+        match (self, later) {
+            (Self::Down, Self::Recovered) => Self::DownAndUp,
+            (_, Self::Updated) | (Self::Down | Self::Regional, Self::StillDown) => self,
+            _ => later,
+        }
+    }
+
+    const fn look(self) -> (&'static str, Marker) {
+        match self {
+            Self::Down => ("Down", Marker::Red),
+            Self::StillDown => ("Still down", Marker::Red),
+            Self::System => ("System", Marker::Red),
+            Self::Regional => ("Regional", Marker::Yellow),
+            Self::Warned => ("With a warning", Marker::Yellow),
+            Self::DownAndUp => ("Down and up again", Marker::Green),
+            Self::Recovered => ("Recovered", Marker::Green),
+            Self::Closed => ("Closed", Marker::Grey),
+            Self::Updated => ("Updated", Marker::Grey),
+        }
+    }
+}
+
+impl Message {
+    /// Sums up events; those of one subject come in their order. `down_now` counts all that is down,
+    /// `copies_of` names the channels that could not deliver some of these.
+    #[must_use]
+    pub fn digest(bodies: &[Body], down_now: Option<usize>, copies_of: Option<&str>) -> Self {
+        let groups = grouped(bodies);
+        let count = |(group, bodies): (&Group, &Vec<&Body>)| {
+            format!("{} {}", bodies.len(), group.look().0.to_lowercase())
+        };
+        let counts: Vec<String> = groups.iter().map(count).collect();
+        let marker = groups.keys().next().map_or(Marker::Grey, |it| it.look().1);
+        let mut message = Self::new(marker, format!("SUMMARY: {}", counts.join(", ")));
+        for (group, bodies) in &groups {
+            let (label, of_group) = group.look();
+            message.say(label, list(bodies, LIST_MAX.min(LISTS_MAX / groups.len())));
+            if of_group == marker {
+                let worst = bodies.first().and_then(|body| body.data.severity());
+                message.severity = message.severity.max(worst);
+            }
+        }
+        if let Some(down) = down_now {
+            message.say("Down now", down.to_string());
+        }
+        if let Some(channels) = copies_of {
+            message.say(
+                "Copy",
+                format!("includes what {channels} could not deliver"),
+            );
+        }
+        let base = bodies.iter().find_map(|body| body.data.public_url());
+        message.link = base.map(|base| format!("{base}/incidents"));
+        message.link_to = "incidents";
+        message
+    }
+}
+
+/// The last event of each subject, the most severe first.
+fn grouped(bodies: &[Body]) -> BTreeMap<Group, Vec<&Body>> {
+    let mut subjects: BTreeMap<Option<&String>, (Group, &Body)> = BTreeMap::new();
+    for body in bodies {
+        let incident = body.data.incident.as_ref().map(|it| &it.id);
+        let id = incident.or(body.data.warning.as_ref().map(|it| &it.id));
+        let group = Group::of(body);
+        let group = subjects
+            .get(&id)
+            .map_or(group, |(before, _)| before.then(group));
+        subjects.insert(id, (group, body));
+    }
+    let mut groups: BTreeMap<Group, Vec<&Body>> = BTreeMap::new();
+    for (group, body) in subjects.into_values() {
+        groups.entry(group).or_default().push(body);
+    }
+    for bodies in groups.values_mut() {
+        bodies.sort_by_key(|body| (Reverse(body.data.severity()), name(body)));
+    }
+    groups
+}
+
+fn name(body: &Body) -> &str {
+    let monitor = body.data.monitor.as_ref().map(|it| it.name.as_str());
+    let system = body.data.system.as_ref().map(|it| it.summary.as_str());
+    monitor.or(system).unwrap_or_default()
+}
+
+/// `api, shop and 160 more`.
+fn list(bodies: &[&Body], room: usize) -> String {
+    let mut used = 0;
+    let fits = |name: &&str| {
+        used += escaped_size(name) + ", ".len();
+        used <= room
+    };
+    let names: Vec<&str> = bodies
+        .iter()
+        .map(|body| name(body))
+        .take_while(fits)
+        .collect();
+    match bodies.len() - names.len() {
+        0 => names.join(", "),
+        all if names.is_empty() => format!("{all} not named here"),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
+}
+
+/// The most bytes that any service's escapes make of a text.
+fn escaped_size(text: &str) -> usize {
+    let size = |c: char| match c {
+        '-' | '.' => 1,
+        '_' => 2,
+        c if c.is_ascii_punctuation() => 7,
+        c => c.len_utf8(),
+    };
+    text.chars().map(size).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::incident::TransitionKind::{Acknowledged, Opened, Resolved};
+    use crate::incident::{Scope, TransitionKind};
+    use crate::notify::testkit::{incident, step};
+    use crate::notify::{discord, slack};
+
+    fn events(name: &str, severity: &str, kinds: &[TransitionKind]) -> Vec<Body> {
+        let mut incident = incident(Scope::Global);
+        let body = |kind: &TransitionKind| {
+            step(&mut incident, *kind);
+            let mut body = Body::of_transition(&incident, "https://example.org/mon").unwrap();
+            let part = body.data.incident.as_mut().unwrap();
+            (part.id, part.severity) = (name.to_owned(), severity.to_owned());
+            body.data.monitor.as_mut().unwrap().name = name.to_owned();
+            body
+        };
+        kinds.iter().map(body).collect()
+    }
+
+    #[test]
+    fn each_incident_is_counted_once_and_the_most_severe_is_named_first() {
+        let mut reminder = events("old", "info", &[Opened]);
+        reminder[0].event = "incident.reminder".to_owned();
+        let bodies = [
+            events("blog", "info", &[Opened]),
+            events("shop", "critical", &[Opened, Acknowledged]),
+            events("blip", "critical", &[Opened, Resolved]),
+            events("db", "critical", &[Opened, Resolved]).split_off(1),
+            reminder,
+        ];
+        assert_eq!(
+            Message::digest(&bodies.concat(), Some(7), None).to_text(),
+            "SUMMARY: 2 down, 1 still down, 1 down and up again, 1 recovered\n\n\
+             Down: shop, blog\nStill down: old\nDown and up again: blip\nRecovered: db\n\
+             Down now: 7\n\nhttps://example.org/mon/incidents\n"
+        );
+    }
+
+    #[test]
+    fn names_without_room_are_counted_and_no_service_cuts_the_list() {
+        let down = |n| events(&format!("a_b_c_d_{n}"), "info", &[Opened]);
+        let message = Message::digest(&(0..200).flat_map(down).collect::<Vec<_>>(), None, None);
+        let (named, more) = message.facts[0].value.split_once(" and ").unwrap();
+        assert_eq!(more, format!("{} more", 200 - named.split(", ").count()));
+        for payload in [slack::payload(&message), discord::payload(&message)] {
+            assert!(
+                payload.contains(more) && !payload.contains('…'),
+                "{payload}"
+            );
+        }
+    }
+}
