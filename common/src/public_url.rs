@@ -38,7 +38,7 @@ const SERVED: [&str; 13] = [
 
 /// What other paths begin with: ping URLs as Cronitor has them, and pages that are newer than the first
 /// release. Each goes on behind that, with what no path in [`SERVED`] begins with, so that a base may be called so too.
-const SERVED_BELOW: [&str; 5] = ["alerts", "new", "p", "publish", "status"];
+const SERVED_BELOW: [&str; 6] = ["ack", "alerts", "new", "p", "publish", "status"];
 
 /// Reads a public URL; `None` after saying what is wrong with it at `field`. A path that can be one
 /// ends with a slash.

@@ -101,15 +101,18 @@ fn place(url: &Url) -> Option<Place> {
 pub fn payload(message: &Message) -> String {
     let title = format!("{} {}", message.marker.sign(), message.title);
     let title = fit(&title, TITLE_MAX);
-    let link = message.link.as_deref().and_then(chat::link);
-    let link = link.map(|link| field(LINK, &link));
-    let reserved: usize = link.iter().map(Field::size).sum();
+    let link = |name, link: &Option<String>| Some(field(name, &chat::link(link.as_ref()?)?));
+    let links = [
+        link("Acknowledge", &message.ack_link),
+        link(LINK, &message.link),
+    ];
+    let reserved: usize = links.iter().flatten().map(Field::size).sum();
     let mut left = TOTAL_MAX - chat::size(&title) - reserved;
     let mut fields = Vec::new();
     for fact in &message.facts {
         let name = fit(fact.label, NAME_MAX);
         let room = left.saturating_sub(chat::size(&name));
-        if room < VALUE_MIN || fields.len() + 1 == FIELDS_MAX {
+        if room < VALUE_MIN || fields.len() + links.len() == FIELDS_MAX {
             break;
         }
         let value = match fit(&fact.value, room.min(VALUE_MAX)) {
@@ -120,7 +123,7 @@ pub fn payload(message: &Message) -> String {
         left -= field.size();
         fields.push(field);
     }
-    fields.extend(link);
+    fields.extend(links.into_iter().flatten());
     let fields: Vec<Value> = fields.iter().map(Field::to_json).collect();
     json!({
         "embeds": [{

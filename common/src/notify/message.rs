@@ -39,6 +39,8 @@ pub struct Message {
     pub link: Option<String>,
     /// What the link leads to: `incident`, `monitor`.
     pub link_to: &'static str,
+    /// Acknowledges the incident. A secret, added at sending.
+    pub ack_link: Option<String>,
     /// How bad its subject is; a test has none.
     pub severity: Option<Severity>,
 }
@@ -97,6 +99,9 @@ impl Message {
         if let Some(link) = &self.link {
             text.push_str(&format!("\n{link}\n"));
         }
+        if let Some(link) = &self.ack_link {
+            text.push_str(&format!("\nAcknowledge: {link}\n"));
+        }
         text
     }
 
@@ -108,6 +113,7 @@ impl Message {
             link: None,
             link_to: "incident",
             severity: None,
+            ack_link: None,
         }
     }
 

@@ -7,6 +7,7 @@
 //! [`explain`] says who would hear, and why, and [`unheard`] of what nobody would. Who is told of what
 //! is no outage yet is decided by [`warnings`]. Sockets and stores are the coordinator's.
 
+pub mod ack;
 pub mod body;
 pub mod channel;
 mod chat;

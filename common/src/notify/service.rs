@@ -112,6 +112,18 @@ impl fmt::Debug for Service {
 }
 
 impl Reply {
+    /// Without the secret of the message's link: a refusal may quote what it refuses, and is logged.
+    #[must_use]
+    pub fn without_link_of(&self, message: &Message) -> Self {
+        let mut reply = self.clone();
+        if let Some((_, token)) = message.ack_link.as_ref().and_then(|it| it.rsplit_once('/')) {
+            reply.body = String::from_utf8_lossy(&self.body)
+                .replace(token, "…")
+                .into();
+        }
+        reply
+    }
+
     /// What the status means, with a line of the receiver's own about a refusal; empty without one.
     #[must_use]
     pub fn answer(&self, said: &str) -> Answer {

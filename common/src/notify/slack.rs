@@ -90,8 +90,9 @@ fn place(url: &Url) -> Option<Place> {
 #[must_use]
 pub fn payload(message: &Message) -> String {
     let title = format!("{} {}", message.marker.sign(), message.title);
-    let link = message.link.as_deref().and_then(chat::link);
-    let link = link.map(|link| link.replace('&', "&amp;"));
+    let escaped = |link: Option<&str>| Some(chat::link(link?)?.replace('&', "&amp;"));
+    let link = escaped(message.link.as_deref());
+    let ack_link = escaped(message.ack_link.as_deref());
     let heading = json!({
         "type": "header",
         "text": {
@@ -101,12 +102,17 @@ pub fn payload(message: &Message) -> String {
         },
     });
     let mut body = json!({
-        "text": text(message, &title, link.as_deref()),
+        "text": text(message, &title, link.as_deref(), ack_link.as_deref()),
         "blocks": [heading],
     });
     let mut blocks: Vec<Value> = sections(message).iter().map(section).collect();
     let link = link.map(|link| format!("<{link}|Open the {}>", message.link_to));
-    blocks.extend(link.map(|link| section(&Section::Mrkdwn(link))));
+    let ack_link = ack_link.map(|link| format!("<{link}|Acknowledge>"));
+    blocks.extend(
+        link.into_iter()
+            .chain(ack_link)
+            .map(|link| section(&Section::Mrkdwn(link))),
+    );
     if !blocks.is_empty() {
         body["attachments"] = json!([{
             "color": message.marker.hex(),
@@ -181,12 +187,13 @@ fn section(section: &Section) -> Value {
 
 /// What notifications show, and services that take Slack's payload but know no blocks. The link
 /// stands as it is, for a service that knows nothing of Slack's brackets.
-fn text(message: &Message, title: &str, link: Option<&str>) -> String {
+fn text(message: &Message, title: &str, link: Option<&str>, ack_link: Option<&str>) -> String {
     let mut lines = vec![fit_unlinked(title, HEADER_MAX)];
     let facts = message.facts.iter();
     let line = |fact: &Fact| format!("{}: {}", fact.label, fit_unlinked(&fact.value, VALUE_MAX));
     lines.extend(facts.map(line));
     lines.extend(link.map(str::to_owned));
+    lines.extend(ack_link.map(|link| format!("Acknowledge: {link}")));
     let mut text = String::new();
     for line in lines {
         if chat::size(&text) + 1 + chat::size(&line) > TEXT_MAX {

@@ -234,6 +234,7 @@ pub(super) fn hostile() -> impl Strategy<Value = Message> {
     (marker, text(), facts, link).prop_map(|(marker, title, facts, link)| Message {
         link_to: "incident",
         severity: None,
+        ack_link: link.clone(),
         marker,
         title,
         facts: facts

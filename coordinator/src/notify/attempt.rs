@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::notify::ack;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed};
 use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind};
@@ -101,7 +102,11 @@ impl Senders {
                 }
             },
             ChannelKind::Inbox => {
-                let message = self.message(attempt)?;
+                // The inbox is shown without a sign-in.
+                let message = Message {
+                    ack_link: None,
+                    ..self.message(attempt)?
+                };
                 self.inbox.take(InboxMessage {
                     key: row.key.clone(),
                     at: now,
@@ -120,7 +125,11 @@ impl Senders {
             let bodies: Result<Vec<Body>, _> = attempt.rows.iter().map(body).collect();
             return Ok(Message::digest(&bodies?, attempt.down_now, copy_of));
         };
-        Ok(Message::render(&body(row)?, &row.region_names, copy_of))
+        let body = body(row)?;
+        Ok(Message {
+            ack_link: ack::link(&body, row.channel, |text| self.key.derive(text)),
+            ..Message::render(&body, &row.region_names, copy_of)
+        })
     }
 
     /// A secret that cannot be opened waits for the operator to bring the right key.

@@ -49,6 +49,7 @@ struct MailPage<'a> {
     facts: &'a [Fact],
     link: Option<&'a str>,
     link_to: &'a str,
+    ack_link: Option<&'a str>,
 }
 
 impl Mailer {
@@ -147,6 +148,7 @@ impl Mailer {
             facts: &message.facts,
             link: message.link.as_deref(),
             link_to: message.link_to,
+            ack_link: message.ack_link.as_deref(),
         };
         let html = page.render().map_err(|error| error.to_string())?;
         mail.multipart(MultiPart::alternative_plain_html(message.to_text(), html))

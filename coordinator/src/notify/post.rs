@@ -60,7 +60,7 @@ impl Poster {
         now: Time,
     ) -> Attempted {
         let request = (service.request)(url, message);
-        let answer = |reply: &Reply| (service.answer)(url, reply);
+        let answer = |reply: &Reply| (service.answer)(url, &reply.without_link_of(message));
         self.post(&request.url, HeaderMap::new(), request.body, now, answer)
             .await
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tonic::Status;
+use url::{Host, Url};
 use vigilmon_common::cluster::{Concern, Identity};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
@@ -39,6 +40,7 @@ impl Api {
             found.extend(regions(&directory));
             found.extend(agents(&directory, now));
             found.extend(channels(&directory));
+            found.extend(links(&directory, &self.public_url));
             found.extend(status_pages(&directory));
         }
         found.extend(alarms(&self.engine.configuration()));
@@ -78,6 +80,22 @@ fn or_well(check: &str, mut found: Vec<Finding>, well: String) -> Vec<Finding> {
     }
     found.truncate(FINDINGS_MAX);
     found
+}
+
+/// Messages to people are read on other machines, where a link to loopback leads nowhere.
+fn links(directory: &Directory, public_url: &str) -> Option<Finding> {
+    let is_loopback = match Url::parse(public_url).ok()?.host()? {
+        Host::Domain(name) => name == "localhost",
+        Host::Ipv4(ip) => ip.is_loopback(),
+        Host::Ipv6(ip) => ip.is_loopback(),
+    };
+    let reaches_people = directory
+        .channels()
+        .values()
+        .any(|it| it.kind.takes_digests());
+    let text = format!("links in messages lead to {public_url}, which no phone reaches");
+    let remedy = "set --public-url to the address by which people reach the coordinator";
+    (is_loopback && reaches_people).then(|| finding("links", FindingLevel::Warn, text, remedy))
 }
 
 fn regions(directory: &Directory) -> Vec<Finding> {

@@ -31,6 +31,7 @@ use super::{Site, entity_tag};
 use crate::engine::CommandError;
 use crate::web_sessions::SignedIn;
 
+mod ack;
 mod agents;
 mod assets;
 mod channels;
@@ -118,6 +119,8 @@ pub(super) fn router(site: Site) -> Router {
             pages.clone(),
             guard::same_origin,
         ))
+        // Outside the guard: apps send no `Origin`, and the link is the proof, not a cookie.
+        .route("/ack/{token}", get(ack::page).post(ack::press))
         .layer(middleware::from_fn_with_state(pages.clone(), finish))
         .with_state(pages)
 }

@@ -1,0 +1,36 @@
+//! The link of a message in a real browser, signed in nowhere.
+
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::slack::Slack;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::SOON;
+
+#[test]
+fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
+    let (up, slack, site) = (Up::start(&Options::new()), Slack::start(), Target::start());
+    let cli = up.cli();
+    site.behave(Behaviour::status(503));
+    cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);
+    cli.ok(&["monitor", "add", "api", "--http", &site.url()]);
+    let down = slack.wait_for("🔴 DOWN: ", SOON);
+    let (_, link) = down.text().split_once("Acknowledge: ").unwrap();
+    assert!(cli.run(&["doctor"]).out.contains("warn  links"));
+
+    let browser = Browser::start();
+    for _ in 0..10 {
+        browser.open(link);
+    }
+    assert_eq!(browser.accessibility_findings(), [""; 0]);
+    assert_eq!(cli.rows(&["incident", "list"])[0]["status"], "open");
+
+    browser.press("button");
+    let taken = slack.wait_for("⚪ ACKNOWLEDGED: ", SOON);
+    assert!(taken.text().contains("By: link in team"), "{taken:?}");
+    assert!(!taken.text().contains("/ack/"), "{taken:?}");
+    wait::until_true("the page says so", SOON, || {
+        browser.text("h1") == "Acknowledged: api"
+    });
+}
