@@ -12,7 +12,6 @@ pub mod body;
 pub mod channel;
 mod chat;
 pub mod delivery;
-pub mod discord;
 pub mod email;
 pub mod explain;
 pub mod marker;
@@ -23,10 +22,11 @@ pub mod route;
 pub mod routing;
 pub mod row;
 pub mod service;
-pub mod slack;
 pub mod steps;
 pub mod unheard;
 pub mod warnings;
+
+pub use service::{discord, slack};
 
 #[cfg(test)]
 mod testkit;

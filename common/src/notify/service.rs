@@ -18,6 +18,9 @@ use super::delivery::Answer;
 use super::message::Message;
 use crate::heartbeat::is_pasted;
 
+pub mod discord;
+pub mod slack;
+
 /// Most of a service's answer that is repeated, in characters.
 const SAID_MAX: usize = 160;
 /// Parts of a URL that are too short to be a secret, in bytes: `api`, `hooks`.

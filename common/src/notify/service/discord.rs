@@ -10,10 +10,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::chat;
-use super::delivery::{Answer, FailureKind};
-use super::message::Message;
-use super::service::{Place, Reply, Request, Service, Site, said};
+use super::{Place, Reply, Request, Service, Site, said};
+use crate::notify::chat;
+use crate::notify::delivery::{Answer, FailureKind};
+use crate::notify::message::Message;
 
 mod endpoint;
 

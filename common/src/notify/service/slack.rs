@@ -16,11 +16,11 @@
 use serde_json::{Value, json};
 use url::Url;
 
-use super::chat;
-use super::delivery::Answer;
 use super::discord::{self, Endpoint};
-use super::message::{Fact, Message};
-use super::service::{Place, Reply, Request, Service, Site, plain_answer};
+use super::{Place, Reply, Request, Service, Site, plain_answer};
+use crate::notify::chat;
+use crate::notify::delivery::Answer;
+use crate::notify::message::{Fact, Message};
 
 /// Slack, and what takes the same.
 pub static SLACK: Service = Service {
