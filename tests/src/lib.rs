@@ -30,6 +30,7 @@ pub mod process;
 pub mod programs;
 pub mod receiver;
 pub mod redis;
+pub mod services;
 pub mod slack;
 pub mod target;
 pub mod tls_server;

@@ -8,6 +8,7 @@ use crate::incident::Scope;
 use crate::monitor::Severity;
 use crate::name::Name;
 use crate::notify::SERVICES;
+use crate::notify::body::Body;
 use crate::notify::service::Service;
 use crate::problem::Problems;
 use crate::time::Time;
@@ -44,14 +45,14 @@ pub enum ChannelKind {
         /// The sealed `whsec_…` signing secret.
         secret: Sealed,
     },
-    /// A service that takes messages at a URL that is a secret.
+    /// One of [`SERVICES`].
     Post {
         /// Which.
         service: &'static Service,
         /// Where it leads, redacted, for people.
         shown: String,
-        /// The sealed URL.
-        url: Sealed,
+        /// What is set, by name.
+        settings: BTreeMap<String, StoredValue>,
     },
     /// Mail by the operator's relay.
     Email {
@@ -88,9 +89,16 @@ impl ChannelKind {
     #[must_use]
     pub const fn takes_digests(&self) -> bool {
         match self {
-            Self::Post { .. } | Self::Email { .. } => true,
+            Self::Post { service, .. } => service.opens_alert.is_none(),
+            Self::Email { .. } => true,
             Self::Webhook { .. } | Self::Inbox => false,
         }
+    }
+
+    /// Whether this event opens an alert that stays until the receiver is told of its end.
+    #[must_use]
+    pub fn opens_alert(&self, body: &Body) -> bool {
+        matches!(self, Self::Post { service, .. } if service.opens_alert.is_some_and(|it| it(body)))
     }
 
     /// The words for the kinds that users may choose.
@@ -103,6 +111,15 @@ impl ChannelKind {
             .chain(["email"])
             .collect()
     }
+}
+
+/// A value that users set.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum StoredValue {
+    /// It may be shown.
+    Plain(String),
+    /// It may not.
+    Secret(Sealed),
 }
 
 /// A secret encrypted with the coordinator's key; opaque here.

@@ -12,8 +12,13 @@
 
 use url::Url;
 
+use super::message::Message;
+
 /// Longest link that is passed on, in UTF-16 units.
 const LINK_MAX: usize = 1000;
+/// Longest title and fact in plain text: a page of either helps nobody.
+const TITLE_MAX: usize = 250;
+const FACT_MAX: usize = 1000;
 
 /// What breaks a mention: a zero-width space.
 pub(super) const BREAK: char = '\u{200b}';
@@ -58,6 +63,39 @@ pub(super) fn fit(
         before = Some(c);
     }
     out
+}
+
+/// As [`fit`], for a service that shows plain text but makes a link of every address.
+pub(super) fn fit_plain(text: &str, max: usize) -> String {
+    fit(text, max, |c, next| {
+        (c == ':' && next == Some('/')).then_some(":\u{200b}")
+    })
+}
+
+/// The title behind its sign, as plain text.
+pub(super) fn plain_title(message: &Message) -> String {
+    fit_plain(
+        &format!("{} {}", message.marker.sign(), message.title),
+        TITLE_MAX,
+    )
+}
+
+/// The facts as lines of plain text that take at most `room` bytes in JSON, line ends included.
+pub(super) fn plain_facts(message: &Message, mut room: usize) -> Vec<String> {
+    // Its two quotes count for the line end.
+    let bytes = |line: &str| serde_json::Value::from(line).to_string().len();
+    let mut lines = Vec::new();
+    for fact in &message.facts {
+        let line = |max| format!("{}: {}", fact.label, fit_plain(&fact.value, max));
+        // A unit has up to three bytes: the shorter form leaves half of the room to later facts.
+        let mut forms = [FACT_MAX, FACT_MAX.min(room / 6)].into_iter().map(line);
+        let Some(line) = forms.find(|line| bytes(line) <= room) else {
+            break;
+        };
+        room -= bytes(&line);
+        lines.push(line);
+    }
+    lines
 }
 
 /// Whether a service may read a mention, or a link behind a text of its own, from here on: `@all`,

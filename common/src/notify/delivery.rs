@@ -277,6 +277,7 @@ impl Delivery {
             Answer::ByReceiver { reached, refusals } => {
                 self.answered_by_receivers(row, reached, refusals, random, step);
             }
+            Answer::Skipped(reason) => self.settle(id, RowState::Suppressed(reason), step),
             Answer::Withheld(reason) => {
                 self.queues.queue(&Destination::of(&row)).failing_since = None;
                 self.copy(id, step);

@@ -31,5 +31,12 @@ pub use service::{discord, slack};
 #[cfg(test)]
 mod testkit;
 
-/// The services that take messages at a secret URL, in the order in which interfaces list them.
-pub static SERVICES: [&service::Service; 2] = [&slack::SLACK, &discord::DISCORD];
+/// The services that take messages, in the order in which interfaces list them.
+pub static SERVICES: [&service::Service; 6] = [
+    &slack::SLACK,
+    &discord::DISCORD,
+    &service::pagerduty::PAGERDUTY,
+    &service::telegram::TELEGRAM,
+    &service::teams::TEAMS,
+    &service::ntfy::NTFY,
+];

@@ -1,6 +1,6 @@
-//! Services that take a message by one POST to a URL that is a secret, such as Slack.
+//! Services that take a message by a POST of JSON, such as Slack.
 //!
-//! Each is a [`Service`] in a module of its own and a line of [`SERVICES`]: what it is called, what
+//! Each is a [`Service`] in a module of its own and a line of [`SERVICES`]: its settings, what
 //! is posted, and what its answers mean. Whoever keeps, shows or sends such a channel asks for that
 //! and knows no service by name.
 //!
@@ -14,30 +14,65 @@ use std::time::Duration;
 use url::Url;
 
 use super::SERVICES;
+use super::body::Body;
 use super::delivery::Answer;
 use super::message::Message;
 use crate::heartbeat::is_pasted;
+use crate::problem::Problems;
 
 pub mod discord;
+pub mod ntfy;
+pub mod pagerduty;
+mod settings;
 pub mod slack;
+pub mod teams;
+pub mod telegram;
+
+pub use settings::{Setting, Settings, URL};
 
 /// Most of a service's answer that is repeated, in characters.
 const SAID_MAX: usize = 160;
+/// Longest setting other than a URL, in bytes.
+const SETTING_MAX: usize = 256;
 /// Parts of a URL that are too short to be a secret, in bytes: `api`, `hooks`.
 const PART_MIN: usize = 6;
 
-/// A service whose channels are known by a secret URL alone.
+/// All that is particular to one service.
 pub struct Service {
     /// The word for it in all interfaces: kind, flag, key and field.
     pub name: &'static str,
     /// What such a channel is, for help texts.
     pub about: &'static str,
-    /// What is posted for a message, and where; given the channel's URL.
-    pub request: fn(&str, &Message) -> Request,
-    /// What an answer means; given the channel's URL.
-    pub answer: fn(&str, &Reply) -> Answer,
+    /// Its name for people.
+    pub title: &'static str,
+    /// What users set. The flag of the first is called as the service.
+    pub settings: &'static [Setting],
+    /// Where it is unless [`URL`] is set; empty where that is required.
+    pub address: &'static str,
+    /// Refuses settings that cannot work, and brings the others into their stored form.
+    pub check: fn(&mut Settings, &mut Problems),
+    /// What is posted, in order; nothing for an event that the service has no use for.
+    pub requests: fn(&Settings, &Outgoing) -> Vec<Request>,
+    /// What an answer means.
+    pub answer: fn(&Settings, &Reply) -> Answer,
+    /// The setting and its new value, no secret, where a refusal says that the receiver has moved.
+    pub moved: fn(&Reply) -> Option<(&'static str, String)>,
+    /// Of a pager, which keeps an alert for each incident: whether an event opens one.
+    pub opens_alert: Option<fn(&Body) -> bool>,
+    /// What a success does not promise.
+    pub caveat: Option<&'static str>,
     /// The hosts that are this service's alone, where it has any.
     pub site: Option<Site>,
+}
+
+/// What is to be told.
+pub struct Outgoing {
+    /// As people read it.
+    pub message: Message,
+    /// The event; a digest has none.
+    pub body: Option<Body>,
+    /// The same on every attempt.
+    pub key: String,
 }
 
 /// What is posted.
@@ -62,8 +97,6 @@ pub struct Reply {
 
 /// Hosts of a service.
 pub struct Site {
-    /// Its name for people.
-    pub title: &'static str,
     /// The kinds of channels that can send there.
     pub kinds: &'static [&'static str],
     /// Hosts of webhooks, which all speak TLS: a URL that begins with one lacks only its scheme.
@@ -93,6 +126,66 @@ pub struct Misplaced {
 }
 
 impl Service {
+    /// What a service has unless it says otherwise.
+    const DEFAULT: Self = Self {
+        name: "",
+        title: "",
+        about: "",
+        settings: &[],
+        address: "",
+        check: |_, _| {},
+        requests: |_, _| Vec::new(),
+        answer: |settings, reply| plain_answer(&settings.joined(), reply),
+        moved: |_| None,
+        opens_alert: None,
+        caveat: None,
+        site: None,
+    };
+
+    /// Its setting of this name.
+    #[must_use]
+    pub fn setting(&self, name: &str) -> Option<&'static Setting> {
+        self.settings.iter().find(|setting| setting.name == name)
+    }
+
+    /// Settings as they are to be stored.
+    ///
+    /// # Errors
+    /// One is unknown, missing, too long, or cannot work.
+    pub fn checked(&self, mut settings: Settings) -> Result<Settings, Problems> {
+        let mut problems = Problems::none();
+        let field = |name: &str| format!("{}.{name:.40}", self.name);
+        for (name, value) in settings.iter() {
+            if self.setting(name).is_none() {
+                let known: Vec<&str> = self.settings.iter().map(|it| it.name).collect();
+                problems.add(
+                    field(name),
+                    "is no setting",
+                    format!("use {}", known.join(", ")),
+                );
+            } else if name != URL && value.len() > SETTING_MAX {
+                problems.add(
+                    field(name),
+                    format!("has {} bytes", value.len()),
+                    format!("use at most {SETTING_MAX}"),
+                );
+            }
+        }
+        for setting in self.settings {
+            if setting.is_required && settings.get(setting.name).is_empty() {
+                problems.add(
+                    field(setting.name),
+                    "is empty",
+                    format!("give {}", setting.flag),
+                );
+            }
+        }
+        if problems.is_empty() {
+            (self.check)(&mut settings, &mut problems);
+        }
+        problems.or(settings)
+    }
+
     /// The service of this name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
@@ -190,9 +283,9 @@ pub fn pasted_url(text: &str) -> Cow<'_, str> {
 #[must_use]
 pub fn misplaced(kind: &str, url: &str) -> Option<Misplaced> {
     let url = Url::parse(url).ok()?;
-    let found = |(name, site): (_, &'static Site)| Some((name, site, (site.place)(&url)?));
-    let (name, site, place) = sites().find_map(found)?;
-    let title = site.title;
+    let found = |(service, site): (_, &'static Site)| Some((service, site, (site.place)(&url)?));
+    let (service, site, place) = sites().find_map(found)?;
+    let Service { name, title, .. } = service;
     match place {
         Place::Webhook if site.kinds.contains(&kind) => None,
         Place::Webhook => Some(Misplaced {
@@ -206,10 +299,13 @@ pub fn misplaced(kind: &str, url: &str) -> Option<Misplaced> {
     }
 }
 
-fn sites() -> impl Iterator<Item = (&'static str, &'static Site)> {
+fn sites() -> impl Iterator<Item = (&'static Service, &'static Site)> {
     let services = SERVICES.into_iter();
-    services.filter_map(|service| Some((service.name, service.site.as_ref()?)))
+    services.filter_map(|service| Some((service, service.site.as_ref()?)))
 }
+
+#[cfg(test)]
+mod contract_tests;
 
 #[cfg(test)]
 mod tests {

@@ -15,8 +15,8 @@ use vigilmon_common::{duration, scalar};
 use vigilmon_proto::convert;
 use vigilmon_proto::keys::text::{self as value, Unreadable};
 use vigilmon_proto::keys::{
-    CHANNEL, Case, DISCORD, DNS, EMAIL, Field, Flag, GRPC, HEARTBEAT, HTTP, Key, MATCH, MONITOR,
-    PING, ROUTE, SLACK, STATUS_PAGE, TCP, TLS, Table, ValueType, WEBHOOK, Words,
+    CHANNEL, Case, DNS, Field, Flag, GRPC, HEARTBEAT, HTTP, Key, MATCH, MONITOR, PING, ROUTE,
+    STATUS_PAGE, TCP, TLS, Table, ValueType, Words,
 };
 use vigilmon_proto::v1;
 
@@ -33,7 +33,7 @@ const BODY_MAX: usize = 1024 * 1024;
 
 /// A message that flags make.
 pub(crate) trait FromFlags: Default + 'static {
-    /// The tables whose keys have the flags, in the order of the help.
+    /// The tables whose keys have the flags, in the order of the help; those of other kinds follow.
     const TABLES: &'static [&'static Table<Self>];
     /// Where the message lies in the one that an update mask is for.
     const WITHIN: &'static str;
@@ -51,7 +51,7 @@ impl FromFlags for v1::HeartbeatSpec {
 }
 
 impl FromFlags for v1::Channel {
-    const TABLES: &'static [&'static Table<Self>] = &[&SLACK, &DISCORD, &WEBHOOK, &EMAIL, &CHANNEL];
+    const TABLES: &'static [&'static Table<Self>] = &[&CHANNEL];
     const WITHIN: &'static str = "";
 }
 
@@ -157,6 +157,7 @@ impl<M> Kind<M> {
 /// The keys that have flags, each flag once: those that choose a kind, then the others.
 fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag)> {
     let keys = M::TABLES.iter().flat_map(|table| table.keys);
+    let keys = keys.chain(kinds::<M>().flat_map(|kind| kind.table.keys));
     let all = keys.filter_map(|key| Some((key, key.flag.as_ref()?)));
     let mut once: Vec<(&Key<M>, &Flag)> = Vec::new();
     for (key, flag) in all {

@@ -1,12 +1,14 @@
 //! What users send as channels: its secrets are checked and sealed here, before the engine sees
 //! them, and leave the coordinator only towards the receiver.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use vigilmon_common::notify::channel::{ChannelKind, Sealed};
-use vigilmon_common::notify::service;
+use vigilmon_common::notify::SERVICES;
+use vigilmon_common::notify::channel::{ChannelKind, Sealed, StoredValue};
+use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::convert::channel::post_from_wire;
+use vigilmon_proto::convert::channel::service_from_wire;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
@@ -62,23 +64,7 @@ impl Checker {
                 problems.add("inbox", message, "use `up --demo`");
                 return None;
             }
-            Some(post) => {
-                let (service, url) = post_from_wire(post)?;
-                let kept = match stored {
-                    Some(ChannelKind::Post {
-                        service: of,
-                        shown,
-                        url,
-                    }) if *of == service => Some((shown, url)),
-                    Some(_) | None => None,
-                };
-                let (shown, url) = noted(self.receiver(service.name, url, kept), problems)?;
-                ChannelKind::Post {
-                    service,
-                    shown,
-                    url,
-                }
-            }
+            Some(post) => self.service(&service_from_wire(post)?, stored, problems)?,
             None => {
                 let remedy = format!("give one of {}", ChannelKind::choices().join(", "));
                 problems.add("kind", "a channel needs a kind", remedy);
@@ -86,6 +72,82 @@ impl Checker {
             }
         };
         Some((kind, None))
+    }
+
+    fn service(
+        &self,
+        given: &v1::ServiceChannel,
+        stored: Option<&ChannelKind>,
+        problems: &mut Problems,
+    ) -> Option<ChannelKind> {
+        let Some(service) = Service::named(&given.name) else {
+            let remedy = format!("give one of {}", SERVICES.map(|it| it.name).join(", "));
+            problems.add(
+                "service.name",
+                format!("`{:.40}` is no service", given.name),
+                remedy,
+            );
+            return None;
+        };
+        let (was_shown, kept) = match stored {
+            Some(ChannelKind::Post {
+                service: of,
+                shown,
+                settings,
+            }) if *of == service => (Some(shown), settings),
+            Some(_) | None => (None, &BTreeMap::new()),
+        };
+        let kept = |name: &str| kept.get(name).and_then(secret_of);
+        let url = given.settings.get(URL).filter(|url| !url.is_empty());
+        let url = url.map_or(service.address, String::as_str);
+        let receiver = noted(
+            self.receiver(service.name, url, was_shown.zip(kept(URL))),
+            problems,
+        );
+        if url.is_empty() || (url == MASK && receiver.is_none()) {
+            return None;
+        }
+        let has_moved = receiver
+            .as_ref()
+            .is_some_and(|(shown, _)| Some(shown) != was_shown);
+
+        let mut settings = Settings::default();
+        for (name, value) in &given.settings {
+            let field = format!("{}.{name:.40}", service.name);
+            match value.as_str() {
+                MASK => {
+                    let sealed = noted(keep(&field, kept(name), has_moved), problems)?;
+                    let opened = self
+                        .key
+                        .unseal_text(&sealed.0)
+                        .map_err(|error| problem(&field, error.to_string(), "give the value"));
+                    settings.set(name, &noted(opened, problems)?);
+                }
+                url if name == URL => settings.set(name, &service::pasted_url(url)),
+                value => settings.set(name, value.trim()),
+            }
+        }
+        let settings = noted(service.checked(settings), problems)?;
+        let store = |(name, value): (&str, &str)| {
+            let value = match service.setting(name).is_some_and(|it| it.is_secret) {
+                true => StoredValue::Secret(self.sealed(value, kept(name))),
+                false => StoredValue::Plain(value.to_owned()),
+            };
+            (name.to_owned(), value)
+        };
+        Some(ChannelKind::Post {
+            service,
+            shown: receiver?.0,
+            settings: settings.iter().map(store).collect(),
+        })
+    }
+
+    /// A secret that comes again stays sealed as it is.
+    fn sealed(&self, text: &str, kept: Option<&Sealed>) -> Sealed {
+        let sealed = Sealed(self.key.seal(text.as_bytes()));
+        kept.filter(|kept| self.same(kept, &sealed))
+            .cloned()
+            .unwrap_or(sealed)
     }
 
     /// A URL as it was meant, sealed. One that its service cannot take is refused, unless the
@@ -147,6 +209,26 @@ impl Checker {
             (Ok(one), Ok(other)) => *one == *other,
             (Ok(_) | Err(_), _) => false,
         }
+    }
+}
+
+const fn secret_of(value: &StoredValue) -> Option<&Sealed> {
+    match value {
+        StoredValue::Secret(sealed) => Some(sealed),
+        StoredValue::Plain(_) => None,
+    }
+}
+
+/// What a `…` stands for. A secret that is sent along does not follow its channel to another host:
+/// whoever may edit the channel could read it there.
+fn keep(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, Problems> {
+    match kept {
+        Some(_) if has_moved => Err(problem(
+            field,
+            "is not kept for another host",
+            "give the value again",
+        )),
+        kept => kept.cloned().ok_or_else(|| not_stored(field)),
     }
 }
 

@@ -220,6 +220,7 @@ impl Wanted {
             match path.as_str() {
                 "name" => wanted.name = true,
                 "fallback" => wanted.fallback = true,
+                "service" => wanted.kind = true,
                 kind if ChannelKind::choices().contains(&kind) => wanted.kind = true,
                 _ => {
                     let remedy = format!("name, {}, fallback", ChannelKind::choices().join(", "));

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::notify::ack;
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::service::{Outgoing, Settings};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::fault;
 use zeroize::Zeroizing;
@@ -90,9 +91,19 @@ impl Senders {
                 let (url, secret) = (self.unseal(url)?, self.unseal(secret)?);
                 webhook::send(poster, &url, &secret, &row.key, &row.body, now).await
             }
-            ChannelKind::Post { service, url, .. } => {
-                let (url, message) = (self.unseal(url)?, self.message(attempt)?);
-                poster.send(service, &url, &message, now).await
+            ChannelKind::Post {
+                service, settings, ..
+            } => {
+                let mut opened = Settings::default();
+                for (name, value) in settings {
+                    opened.set(name, &self.open(value)?);
+                }
+                let outgoing = Outgoing {
+                    message: self.message(attempt)?,
+                    body: (attempt.rows.len() == 1).then(|| body(row)).transpose()?,
+                    key: row.key.clone(),
+                };
+                poster.send(service, &opened, &outgoing, now).await
             }
             ChannelKind::Email { to } => match &self.mailer {
                 Some(mailer) => mailer.send(to, attempt.rows, &self.message(attempt)?).await,
@@ -130,6 +141,13 @@ impl Senders {
             ack_link: ack::link(&body, row.channel, |text| self.key.derive(text)),
             ..Message::render(&body, &row.region_names, copy_of)
         })
+    }
+
+    fn open(&self, value: &StoredValue) -> Result<Zeroizing<String>, Failure> {
+        match value {
+            StoredValue::Plain(text) => Ok(text.clone().into()),
+            StoredValue::Secret(sealed) => self.unseal(sealed),
+        }
     }
 
     /// A secret that cannot be opened waits for the operator to bring the right key.

@@ -15,8 +15,7 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
 use reqwest::{Client, Response, Url, redirect};
 use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, retry_after};
-use vigilmon_common::notify::message::Message;
-use vigilmon_common::notify::service::{Reply, Service};
+use vigilmon_common::notify::service::{Outgoing, Reply, Service, Settings};
 use vigilmon_common::time::Time;
 
 /// How long a receiver may take, from the look-up of its name to the end of its answer. Standard
@@ -51,18 +50,49 @@ impl Poster {
         Ok(Self { client, policy })
     }
 
-    /// Posts a message to a service whose URL is a secret.
+    /// Posts a message to a service, and once more where that says that the receiver has moved.
     pub(super) async fn send(
         &self,
         service: &Service,
-        url: &str,
-        message: &Message,
+        settings: &Settings,
+        outgoing: &Outgoing,
         now: Time,
     ) -> Attempted {
-        let request = (service.request)(url, message);
-        let answer = |reply: &Reply| (service.answer)(url, &reply.without_link_of(message));
-        self.post(&request.url, HeaderMap::new(), request.body, now, answer)
-            .await
+        let (mut met, moved) = self.send_once(service, settings, outgoing, now).await;
+        if let Some((name, value)) = moved {
+            let mut settings = settings.clone();
+            settings.set(name, &value);
+            (met, _) = self.send_once(service, &settings, outgoing, now).await;
+            met.detail = format!("{}; the {name} has moved: change it to {value}", met.detail);
+        }
+        if let (Answer::Delivered, Some(caveat)) = (&met.answer, service.caveat) {
+            met.detail = format!("{}; {caveat}", met.detail);
+        }
+        met
+    }
+
+    async fn send_once(
+        &self,
+        service: &Service,
+        settings: &Settings,
+        outgoing: &Outgoing,
+        now: Time,
+    ) -> (Attempted, Option<(&'static str, String)>) {
+        let mut met = Attempted::skipped(format!("{} takes no such event", service.title));
+        let mut moved = None;
+        for request in (service.requests)(settings, outgoing) {
+            let answer = |reply: &Reply| {
+                moved = (service.moved)(reply);
+                (service.answer)(settings, &reply.without_link_of(&outgoing.message))
+            };
+            met = self
+                .post(&request.url, HeaderMap::new(), request.body, now, answer)
+                .await;
+            if met.answer != Answer::Delivered {
+                return (met, moved);
+            }
+        }
+        (met, None)
     }
 
     /// Posts a body as it is. `answer` says what the reply means. Without a reply the failure does

@@ -37,7 +37,8 @@ pub(super) fn records(
             RowState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
             RowState::Superseded(by) => (DeliveryResult::Superseded, format!("said by {by}")),
         };
-        let was_tried = tried.is_some_and(|f| !matches!(f.met.answer, Answer::Withheld(_)));
+        let was_tried = tried
+            .is_some_and(|f| !matches!(f.met.answer, Answer::Withheld(_) | Answer::Skipped(_)));
         Some(DeliveryRecord {
             row: row.id,
             key: row.key.clone(),
@@ -64,7 +65,7 @@ pub(super) fn records(
 fn refusals(answer: &Answer) -> Vec<RefusalRecord> {
     let refusals = match answer {
         Answer::ByReceiver { refusals, .. } => refusals.as_slice(),
-        Answer::Delivered | Answer::Failed(_) | Answer::Withheld(_) => &[],
+        Answer::Delivered | Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => &[],
     };
     let record = |refusal: &Refusal| RefusalRecord {
         receiver: refusal.receiver.clone(),

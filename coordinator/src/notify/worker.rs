@@ -457,7 +457,7 @@ fn log(channel: &Channel, row: &Row, met: &Attempted, took: Duration) {
             let error = &met.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, error, "notification not sent");
         }
-        Answer::Withheld(why) => {
+        Answer::Withheld(why) | Answer::Skipped(why) => {
             tracing::info!(%channel, key, event, why, "notification withheld");
         }
     }

@@ -3,9 +3,9 @@
 
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, StoredValue};
 use vigilmon_common::notify::discord::DISCORD;
-use vigilmon_common::notify::service::Service;
+use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::slack::SLACK;
 
 use super::spec::MASK;
@@ -25,7 +25,7 @@ pub fn channel_to_wire(
         name: channel.name.to_string(),
         project: project.to_owned(),
         etag: channel.version.to_string(),
-        kind: kind_to_wire(&channel.kind),
+        kind: Some(kind_to_wire(&channel.kind)),
         fallback: channel
             .fallback
             .map(|id| name_of(id, channel_name))
@@ -36,20 +36,50 @@ pub fn channel_to_wire(
     }
 }
 
-fn kind_to_wire(kind: &ChannelKind) -> Option<Kind> {
+fn kind_to_wire(kind: &ChannelKind) -> Kind {
     let masked = || MASK.to_owned();
-    Some(match kind {
+    match kind {
         ChannelKind::Webhook { .. } => Kind::Webhook(v1::WebhookChannel {
             url: masked(),
             secret: masked(),
         }),
-        ChannelKind::Post { service, .. } => return post_to_wire(service, masked()),
+        ChannelKind::Post {
+            service, settings, ..
+        } => post_to_wire(service, masked()).unwrap_or_else(|| {
+            let settings = settings
+                .iter()
+                .map(|(name, value)| (name.clone(), shown(value)));
+            Kind::Service(v1::ServiceChannel {
+                name: service.name.to_owned(),
+                settings: settings.collect(),
+            })
+        }),
         ChannelKind::Email { to } => Kind::Email(v1::EmailChannel { to: to.clone() }),
         ChannelKind::Inbox => Kind::Inbox(v1::InboxChannel {}),
+    }
+}
+
+fn shown(value: &StoredValue) -> String {
+    match value {
+        StoredValue::Plain(text) => text.clone(),
+        StoredValue::Secret(_) => MASK.to_owned(),
+    }
+}
+
+/// Any service in the message that the newer ones share.
+#[must_use]
+pub fn service_from_wire(kind: &Kind) -> Option<v1::ServiceChannel> {
+    if let Kind::Service(service) = kind {
+        return Some(service.clone());
+    }
+    let (service, url) = post_from_wire(kind)?;
+    Some(v1::ServiceChannel {
+        name: service.name.to_owned(),
+        settings: [(URL.to_owned(), url.to_owned())].into(),
     })
 }
 
-/// The kind of a service that is known by this URL alone; each has a field of its own.
+/// The kind of a service that has a field of its own.
 #[must_use]
 pub fn post_to_wire(service: &Service, url: String) -> Option<Kind> {
     match service.name {
@@ -65,7 +95,7 @@ pub fn post_from_wire(kind: &Kind) -> Option<(&'static Service, &str)> {
     match kind {
         Kind::Slack(slack) => Some((&SLACK, &slack.url)),
         Kind::Discord(discord) => Some((&DISCORD, &discord.url)),
-        Kind::Webhook(_) | Kind::Email(_) | Kind::Inbox(_) => None,
+        Kind::Webhook(_) | Kind::Email(_) | Kind::Service(_) | Kind::Inbox(_) => None,
     }
 }
 
@@ -123,13 +153,11 @@ fn name_of(id: ChannelId, channel_name: &dyn Fn(ChannelId) -> Option<Name>) -> S
 
 #[cfg(test)]
 mod tests {
-    use vigilmon_common::notify::SERVICES;
-
     use super::*;
 
     #[test]
-    fn every_service_has_its_field() {
-        for service in SERVICES {
+    fn slack_and_discord_keep_their_fields() {
+        for service in [&SLACK, &DISCORD] {
             let kind = post_to_wire(service, "x".to_owned()).expect("a field");
             assert_eq!(post_from_wire(&kind), Some((service, "x")));
         }

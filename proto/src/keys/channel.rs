@@ -1,10 +1,12 @@
 //! The keys of channels, and of the regions beside them.
 
+use vigilmon_common::notify::service::{Setting, discord, ntfy, pagerduty, slack, teams, telegram};
+
 use crate::v1;
 use crate::v1::channel::Kind as ChannelKind;
 
 use super::ValueType::{Kind, Name, Names, Secret, Text};
-use super::{OneOf, Table, key, name};
+use super::{Case, Field, Key, OneOf, Table, key, name};
 
 macro_rules! kind {
     ($kind:ident) => {
@@ -15,6 +17,27 @@ macro_rules! kind {
     };
 }
 
+/// The key of a service. The numbers count its settings: a field is reached by plain functions, one
+/// for each.
+macro_rules! service {
+    ($service:path, $what:literal, [$($n:literal),+]) => {{
+        static TABLE: Table<v1::Channel> = Table {
+            what: $what,
+            keys: &[$(setting(&$service.settings[$n], Field {
+                path: $service.name,
+                get: |it| service_of(it, $service.name)?.settings.get($service.settings[$n].name),
+                set: |it, value| set(it, $service.name, Some(($service.settings[$n].name, value))),
+            })),+],
+            one_of: None,
+        };
+        let case = Case {
+            is: |it| service_of(it, $service.name).is_some(),
+            choose: |it| set(it, $service.name, None),
+        };
+        key($service.name, Kind(&TABLE, case), $service.about)
+    }};
+}
+
 /// Channels.
 #[rustfmt::skip] // a row or two a key
 pub static CHANNEL: Table<v1::Channel> = Table {
@@ -23,13 +46,17 @@ pub static CHANNEL: Table<v1::Channel> = Table {
         name(),
         key("slack", Kind(&SLACK, kind!(Slack)), "A Slack incoming webhook, or a service that takes the same"),
         key("discord", Kind(&DISCORD, kind!(Discord)), "A Discord webhook"),
+        service!(pagerduty::PAGERDUTY, "a PagerDuty channel", [0, 1]),
+        service!(telegram::TELEGRAM, "a Telegram channel", [0, 1, 2]),
+        service!(teams::TEAMS, "a Teams channel", [0, 1]),
+        service!(ntfy::NTFY, "an ntfy channel", [0]),
         key("webhook", Kind(&WEBHOOK, kind!(Webhook)), "Standard Webhooks"),
         key("email", Kind(&EMAIL, kind!(Email)), "Mail by the operator's relay"),
         key("inbox", Kind(&INBOX, kind!(Inbox)), "The inbox of the demonstration; only kept, never made"),
         key("fallback", Text(field!(v1::Channel, fallback)), "The channel that gets what this one cannot deliver")
             .flag("--fallback <CHANNEL>", "The channel that gets a copy of what this one cannot deliver"),
     ],
-    one_of: Some(OneOf::kind(&["slack", "discord", "webhook", "email", "inbox"])),
+    one_of: Some(OneOf::kind(&["slack", "discord", "pagerduty", "telegram", "teams", "ntfy", "webhook", "email", "inbox"])),
 };
 
 /// The kind `slack` of a channel.
@@ -37,8 +64,7 @@ pub static CHANNEL: Table<v1::Channel> = Table {
 pub static SLACK: Table<v1::Channel> = Table {
     what: "a Slack channel",
     keys: &[
-        key("url", Secret(kind!(Slack, "slack", url)), "The webhook's URL").needed()
-            .flag("--slack <URL>", "A Slack incoming webhook, or a service that takes the same; @FILE or env:NAME"),
+        setting(&slack::SLACK.settings[0], kind!(Slack, "slack", url)),
     ],
     one_of: None,
 };
@@ -48,8 +74,7 @@ pub static SLACK: Table<v1::Channel> = Table {
 pub static DISCORD: Table<v1::Channel> = Table {
     what: "a Discord channel",
     keys: &[
-        key("url", Secret(kind!(Discord, "discord", url)), "The webhook's URL").needed()
-            .flag("--discord <URL>", "A Discord webhook; @FILE or env:NAME"),
+        setting(&discord::DISCORD.settings[0], kind!(Discord, "discord", url)),
     ],
     one_of: None,
 };
@@ -95,3 +120,61 @@ pub static REGION: Table<v1::Region> = Table {
     ],
     one_of: None,
 };
+
+const fn setting(setting: &Setting, field: Field<v1::Channel, String>) -> Key<v1::Channel> {
+    let value = if setting.is_secret {
+        Secret(field)
+    } else {
+        Text(field)
+    };
+    let mut key = key(setting.name, value, setting.help).flag(setting.flag, setting.flag_help);
+    key.required = setting.is_required;
+    // The numbers of Telegram's groups are negative.
+    if setting.is_secret {
+        key
+    } else {
+        key.allow_hyphen()
+    }
+}
+
+fn service_of<'a>(channel: &'a v1::Channel, name: &str) -> Option<&'a v1::ServiceChannel> {
+    match &channel.kind {
+        Some(ChannelKind::Service(service)) if service.name == name => Some(service),
+        _ => None,
+    }
+}
+
+/// Makes the channel one of this service, with one more setting.
+fn set(channel: &mut v1::Channel, name: &str, setting: Option<(&str, String)>) {
+    let mut service = service_of(channel, name).cloned().unwrap_or_default();
+    name.clone_into(&mut service.name);
+    service
+        .settings
+        .extend(setting.map(|(name, value)| (name.to_owned(), value)));
+    channel.kind = Some(ChannelKind::Service(service));
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_common::notify::SERVICES;
+
+    use super::*;
+
+    #[test]
+    fn every_setting_of_every_service_has_its_key() {
+        for service in SERVICES {
+            assert!(
+                CHANNEL
+                    .one_of
+                    .as_ref()
+                    .unwrap()
+                    .keys
+                    .contains(&service.name)
+            );
+            for setting in service.settings {
+                let path = format!("{}.{}", service.name, setting.name);
+                assert!(CHANNEL.flag(&path).is_some(), "{path}");
+            }
+        }
+    }
+}

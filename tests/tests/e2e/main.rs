@@ -41,6 +41,7 @@ mod routes;
 mod scene;
 mod secrets;
 mod service;
+mod services;
 mod status_pages;
 mod storms;
 mod tokens;

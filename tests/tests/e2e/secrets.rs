@@ -61,7 +61,7 @@ fn a_secret_is_used_and_never_shown() {
     }
     clean("the log", &scene.up.process().log());
     scene.up.stop();
-    clean_folder(&scene.up.data());
+    clean_folder(&scene.up.data(), CANARY);
 }
 
 #[test]
@@ -101,16 +101,16 @@ fn clean(what: &str, text: &str) {
 }
 
 /// No file below the folder holds it, as text.
-fn clean_folder(folder: &Path) {
+pub(crate) fn clean_folder(folder: &Path, secret: &str) {
     for entry in fs::read_dir(folder).unwrap().flatten() {
         let path = entry.path();
         if path.is_dir() {
-            clean_folder(&path);
+            clean_folder(&path, secret);
         } else {
             let bytes = fs::read(&path).unwrap();
             let found = bytes
-                .windows(CANARY.len())
-                .any(|window| window == CANARY.as_bytes());
+                .windows(secret.len())
+                .any(|window| window == secret.as_bytes());
             assert!(!found, "{} holds a secret", path.display());
         }
     }

@@ -28,6 +28,8 @@ pub enum Answer {
     },
     /// Nothing was tried, and why: the channel is switched off or gone.
     Withheld(String),
+    /// The receiver has no use for this event, and why. Nothing failed, so no fallback hears of it.
+    Skipped(String),
 }
 
 /// What an attempt met, and a line about it for people.
@@ -55,6 +57,15 @@ impl Attempted {
         Self {
             detail: failure.text.clone(),
             answer: Answer::Failed(failure),
+        }
+    }
+
+    /// The receiver has no use for this event.
+    #[must_use]
+    pub fn skipped(why: String) -> Self {
+        Self {
+            detail: why.clone(),
+            answer: Answer::Skipped(why),
         }
     }
 
@@ -214,7 +225,10 @@ mod tests {
     fn kind(status: u16) -> Option<FailureKind> {
         match Answer::of_status(status, None) {
             Answer::Failed(failure) => Some(failure.kind),
-            Answer::Delivered | Answer::ByReceiver { .. } | Answer::Withheld(_) => None,
+            Answer::Delivered
+            | Answer::ByReceiver { .. }
+            | Answer::Skipped(_)
+            | Answer::Withheld(_) => None,
         }
     }
 

@@ -495,3 +495,14 @@ fn attempts_are_bounded_per_channel_and_in_all() {
     let total = Limits::default().per_channel + desk.add(to_many.collect()).len();
     assert_eq!(total, Limits::default().in_all);
 }
+
+#[test]
+fn an_event_that_a_receiver_has_no_use_for_is_not_copied() {
+    let mut desk = Desk::new();
+    desk.add(vec![opened(1, 1, A)]);
+    assert!(
+        desk.finish(1, Answer::Skipped("no use".to_owned()))
+            .is_empty()
+    );
+    assert_eq!(desk.state(1), &RowState::Suppressed("no use".to_owned()));
+}

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{Place, Reply, Request, Service, Site, said};
+use super::{Place, Reply, Request, Service, Setting, Site, URL, said};
 use crate::notify::chat;
 use crate::notify::delivery::{Answer, FailureKind};
 use crate::notify::message::Message;
@@ -23,17 +23,24 @@ use endpoint::{HOSTS, is_discord, is_gone};
 /// Discord.
 pub static DISCORD: Service = Service {
     name: "discord",
+    title: "Discord",
     about: "A Discord webhook",
-    request,
-    answer,
+    settings: &[Setting::secret(
+        URL,
+        "--discord <URL>",
+        "The webhook's URL",
+        "A Discord webhook; @FILE or env:NAME",
+    )],
+    requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
+    answer: |settings, reply| answer(settings.get(URL), reply),
     site: Some(Site {
-        title: "Discord",
         kinds: &["discord", "slack"],
         hosts: &HOSTS,
         place,
         remedy: "in Discord choose Edit channel, Integrations, Webhooks, Copy webhook URL and give it \
                  as `--discord`; it begins with https://discord.com/api/webhooks/",
     }),
+    ..Service::DEFAULT
 };
 
 /// Host of invitations.

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::discord::{self, Endpoint};
-use super::{Place, Reply, Request, Service, Site, plain_answer};
+use super::{Place, Reply, Request, Service, Setting, Site, URL, plain_answer};
 use crate::notify::chat;
 use crate::notify::delivery::Answer;
 use crate::notify::message::{Fact, Message};
@@ -25,17 +25,24 @@ use crate::notify::message::{Fact, Message};
 /// Slack, and what takes the same.
 pub static SLACK: Service = Service {
     name: "slack",
+    title: "Slack",
     about: "A Slack incoming webhook, or a service that takes the same",
-    request,
-    answer,
+    settings: &[Setting::secret(
+        URL,
+        "--slack <URL>",
+        "The webhook's URL",
+        "A Slack incoming webhook, or a service that takes the same; @FILE or env:NAME",
+    )],
+    requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
+    answer: |settings, reply| answer(settings.get(URL), reply),
     site: Some(Site {
-        title: "Slack",
         kinds: &["slack"],
         hosts: &[HOOKS],
         place,
         remedy: "make one at https://api.slack.com/apps (your app, Incoming Webhooks) and give it as \
                  `--slack`; its URL begins with https://hooks.slack.com/services/",
     }),
+    ..Service::DEFAULT
 };
 
 /// What Slack's hosts end with, and the one that takes messages.

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -43,7 +44,7 @@ pub(crate) struct Named {
 /// A new channel.
 #[derive(Args, Debug)]
 #[command(
-    group(clap::ArgGroup::new("kind").required(true).args(["slack", "discord", "webhook", "email"])),
+    group(clap::ArgGroup::new("kind").required(true).args(ChannelKind::choices())),
     mut_arg("secret", |arg| arg.requires("webhook"))
 )]
 pub(crate) struct AddArgs {
@@ -198,8 +199,9 @@ async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
     .await
 }
 
-fn kind(channel: &v1::Channel) -> &'static str {
-    match channel.kind {
+fn kind(channel: &v1::Channel) -> &str {
+    match &channel.kind {
+        Some(v1::channel::Kind::Service(service)) => &service.name,
         Some(v1::channel::Kind::Webhook(_)) => "webhook",
         Some(v1::channel::Kind::Slack(_)) => "slack",
         Some(v1::channel::Kind::Discord(_)) => "discord",

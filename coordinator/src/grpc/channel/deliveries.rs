@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use tonic::{Request, Response, Status};
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::row::RowSubject;
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::{duration, timestamp};
@@ -72,9 +74,12 @@ impl Api {
         if request.delivery.is_empty() {
             return Err(error::absent("delivery"));
         }
-        let channel = self.stored_channel(&request.r#ref)?.id;
+        let Channel {
+            id: channel, kind, ..
+        } = self.stored_channel(&request.r#ref)?;
         self.refuse_waiting(channel, &request.delivery).await?;
         let record = self.settled(channel, &request.delivery).await?;
+        self.refuse_stale_alert(&kind, &record)?;
         let key = record.key.clone();
         self.refuse_waiting(channel, &key).await?;
         let again = self
@@ -145,6 +150,27 @@ impl Api {
         settled.map_err(|error| error::unavailable(&error))?;
         let tried = stores.history.deliveries(channel, before, limit).await;
         tried.map_err(|error| error::unavailable(&error))
+    }
+
+    /// A pager would open a new alert, and nothing would ever resolve it.
+    fn refuse_stale_alert(
+        &self,
+        kind: &ChannelKind,
+        record: &DeliveryRecord,
+    ) -> Result<(), Status> {
+        let body = record
+            .message
+            .as_ref()
+            .and_then(|it| Body::from_json(&it.body).ok());
+        let is_open = |id| self.engine.incident(id).is_ok_and(|it| it.is_open());
+        if body.is_some_and(|body| kind.opens_alert(&body)) && !record.incident.is_some_and(is_open)
+        {
+            return Err(error::status(CommandError::Refused {
+                message: "its incident is over: it would open an alert that never ends".to_owned(),
+                hint: "`vigilmon channel test` opens one and resolves it".to_owned(),
+            }));
+        }
+        Ok(())
     }
 
     /// A message that is still being tried needs no second sending.

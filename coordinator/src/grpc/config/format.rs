@@ -8,7 +8,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{duration, heartbeat, monitor};
-use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
+use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
 
@@ -133,9 +133,19 @@ impl ChangeList {
 
     fn channel(&self, channel: &Channel) -> Vec<Field> {
         let wire = channel_to_wire(channel, "", &|id| self.channels.get(&id).cloned());
+        let service = wire.kind.as_ref().and_then(service_from_wire);
+        let settings = service
+            .into_iter()
+            .flat_map(|it| it.settings)
+            .filter(|(_, value)| value != HIDDEN);
+        let mut settings: Vec<String> = settings
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
+        settings.sort();
         vec![
             Field::new("kind", channel.kind.as_str()),
             Field::new("target", wire.target),
+            Field::new("settings", settings.join(", ")),
             Field::new("fallback", wire.fallback),
         ]
     }

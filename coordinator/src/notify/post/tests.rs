@@ -22,7 +22,10 @@ async fn send(url: &str) -> Attempted {
 fn failure(attempted: Attempted) -> Failure {
     match attempted.answer {
         Answer::Failed(failure) => failure,
-        Answer::Delivered | Answer::ByReceiver { .. } | Answer::Withheld(_) => {
+        Answer::Delivered
+        | Answer::ByReceiver { .. }
+        | Answer::Withheld(_)
+        | Answer::Skipped(_) => {
             panic!("{attempted:?}")
         }
     }

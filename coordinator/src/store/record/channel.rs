@@ -5,10 +5,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::name::composed_values;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
-use vigilmon_common::notify::service::Service;
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step, StoredValue};
+use vigilmon_common::notify::service::{Service, URL};
 
-use super::pb::channel::{Email, Inbox, Kind, Post, Webhook};
+use super::pb::channel::{Email, Inbox, Kind, Post, Setting, Webhook};
 use super::pb::route;
 use super::{Invalid, Stored, id, name, pb, raw, required, time, word};
 
@@ -26,11 +26,17 @@ impl Stored for Channel {
             ChannelKind::Post {
                 service,
                 shown,
-                url,
+                settings,
             } => {
+                let (url, others): (Vec<_>, Vec<_>) = settings
+                    .iter()
+                    .map(setting_message)
+                    .partition(|it| it.name == URL);
+                let url = url.into_iter().find_map(|it| it.sealed).unwrap_or_default();
                 let post = |service: &str| Post {
                     shown: shown.clone(),
-                    sealed_url: Bytes::copy_from_slice(&url.0),
+                    sealed_url: url.clone(),
+                    settings: others.clone(),
                     service: service.to_owned(),
                 };
                 match service.name {
@@ -126,11 +132,30 @@ impl Stored for Route {
 }
 
 fn post(service: &str, post: Post) -> Result<ChannelKind, Invalid> {
+    let url = Some(post.sealed_url).filter(|url| !url.is_empty());
+    let url = url.map(|url| (URL.to_owned(), StoredValue::Secret(Sealed(url.into()))));
     Ok(ChannelKind::Post {
         service: required(Service::named(service), "kind that this version knows")?,
         shown: post.shown,
-        url: Sealed(post.sealed_url.into()),
+        settings: post.settings.into_iter().map(setting).chain(url).collect(),
     })
+}
+
+fn setting_message((name, value): (&String, &StoredValue)) -> Setting {
+    let (plain, sealed) = match value {
+        StoredValue::Plain(text) => (text.clone(), None),
+        StoredValue::Secret(sealed) => (String::new(), Some(Bytes::copy_from_slice(&sealed.0))),
+    };
+    Setting {
+        name: name.clone(),
+        plain,
+        sealed,
+    }
+}
+
+fn setting(m: Setting) -> (String, StoredValue) {
+    let secret = m.sealed.map(|it| StoredValue::Secret(Sealed(it.into())));
+    (m.name, secret.unwrap_or(StoredValue::Plain(m.plain)))
 }
 
 fn step_message(step: &Step) -> route::Step {

@@ -9,7 +9,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Meaning;
 use vigilmon_common::name::composed;
 use vigilmon_common::notify::SERVICES;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::response_times::{HOUR, Points, summarise};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
@@ -313,7 +313,12 @@ fn a_channel_of_every_kind_is_read_back() {
     let post = |service| ChannelKind::Post {
         service,
         shown: "https://x.org/…".to_owned(),
-        url: Sealed(vec![7]),
+        settings: [
+            ("url".to_owned(), StoredValue::Secret(Sealed(vec![7]))),
+            ("token".to_owned(), StoredValue::Secret(Sealed(vec![8]))),
+            ("chat".to_owned(), StoredValue::Plain("-1".to_owned())),
+        ]
+        .into(),
     };
     for kind in [
         samples::channel(1).kind,

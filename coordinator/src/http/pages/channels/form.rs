@@ -6,6 +6,7 @@ use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::service::Service;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::channel_to_wire;
 use vigilmon_proto::keys::CHANNEL;
@@ -33,6 +34,11 @@ static LAYOUT: Layout = Layout {
                 look("discord.url", "Webhook URL")
                     .like("https://discord.com/api/webhooks/…")
                     .hint("In Discord: Edit channel, Integrations, Webhooks, Copy webhook URL."),
+                look("pagerduty.key", "Integration key"),
+                look("telegram.token", "Bot token").like("123456:ABC-DEF…"),
+                look("telegram.chat", "Chat").like("-1001234567890"),
+                look("teams.url", "Workflow URL"),
+                look("ntfy.url", "Topic URL").like("https://ntfy.sh/…"),
                 look("webhook.url", "URL")
                     .like("https://example.com/hooks/vigilmon")
                     .hint("Each message is a POST, signed as Standard Webhooks are."),
@@ -47,6 +53,8 @@ static LAYOUT: Layout = Layout {
                 look("webhook.secret", "Signing secret")
                     .like("whsec_…")
                     .hint("One is made, and shown once, when you leave this empty."),
+                look("pagerduty.url", "URL").like("https://events.eu.pagerduty.com/v2/enqueue"),
+                look("telegram.url", "URL"),
                 look("fallback", "Fallback")
                     .channels()
                     .hint("Gets a copy of what this channel cannot deliver."),
@@ -145,6 +153,7 @@ fn asking<'a>(
     edited: Option<&Channel>,
 ) -> Asking<'a, v1::Channel> {
     let new = |kind: &str| format!("/new/channel/{kind}");
+    let title = |kind| Service::named(kind).map_or_else(|| title(kind), |it| it.title.to_owned());
     let link = |other: &'static str| Link {
         here: other == kind,
         ..Link::to(new(other), title(other))

@@ -123,7 +123,7 @@ fn every_key_of_the_tables_has_a_field_and_comes_back_through_it() {
     every_key_comes_back(&form(&MONITOR, "http"));
     every_key_comes_back(&form(&ROUTE, ""));
     every_key_comes_back(&form(&STATUS_PAGE, ""));
-    for kind in ["slack", "discord", "webhook", "email"] {
+    for kind in vigilmon_common::notify::channel::ChannelKind::choices() {
         every_key_comes_back(&form(&CHANNEL, kind));
     }
 }

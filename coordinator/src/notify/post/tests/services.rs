@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::discord::DISCORD;
-use vigilmon_common::notify::slack::SLACK;
+use vigilmon_common::notify::discord::{self, DISCORD};
+use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::slack::{self, SLACK};
 
 use super::*;
 use crate::notify::testkit::row;
@@ -16,6 +17,20 @@ fn poster() -> Poster {
 fn message() -> Message {
     let body = Body::from_json(&row(1, 1).body).unwrap();
     Message::render(&body, &BTreeMap::new(), None)
+}
+
+fn outgoing() -> Outgoing {
+    Outgoing {
+        message: message(),
+        body: None,
+        key: String::new(),
+    }
+}
+
+fn at(url: &str) -> Settings {
+    let mut settings = Settings::default();
+    settings.set("url", url);
+    settings
 }
 
 fn answer(status: u16, body: &str) -> Planned {
@@ -30,15 +45,15 @@ async fn each_service_gets_its_own_payload() {
     let receiver = Receiver::start().await;
     let (poster, url) = (poster(), receiver.url());
     receiver.plan([answer(200, "ok"), answer(200, "{\"id\":\"1\"}")]);
-    let sent = poster.send(&SLACK, &url, &message(), now()).await;
+    let sent = poster.send(&SLACK, &at(&url), &outgoing(), now()).await;
     assert_eq!(sent, Attempted::delivered("200 OK"));
-    let sent = poster.send(&DISCORD, &url, &message(), now()).await;
+    let sent = poster.send(&DISCORD, &at(&url), &outgoing(), now()).await;
     assert_eq!(sent, Attempted::delivered("200 OK"));
     let got = receiver.received();
     assert_eq!(got[0].path, "/hook?key=hidden");
-    assert_eq!(got[0].body, (SLACK.request)(&url, &message()).body);
+    assert_eq!(got[0].body, slack::payload(&message()));
     assert_eq!(got[1].path, "/hook?key=hidden&wait=true");
-    assert_eq!(got[1].body, (DISCORD.request)(&url, &message()).body);
+    assert_eq!(got[1].body, discord::payload(&message()));
     assert!(
         got.iter()
             .all(|g| g.headers["content-type"] == "application/json")
@@ -55,14 +70,14 @@ async fn a_refusal_is_repeated_in_one_line_without_the_url() {
         answer(404, &echo),
         answer(400, &"x".repeat(100_000)),
     ]);
-    let refused = failure(poster.send(&SLACK, &url, &message(), now()).await);
+    let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.text, "answered 400: invalid_blocks");
     assert_eq!(refused.kind, FailureKind::Rejected);
-    let refused = failure(poster.send(&SLACK, &url, &message(), now()).await);
+    let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
     assert!(refused.text.starts_with("answered 404: no_service at "));
     assert!(!refused.text.contains("hidden") && !refused.text.contains("second"));
     assert_eq!(refused.kind, FailureKind::Transient);
-    let refused = failure(poster.send(&SLACK, &url, &message(), now()).await);
+    let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
     assert!(refused.text.chars().count() < 200, "{}", refused.text);
 }
 
@@ -92,14 +107,14 @@ async fn discord_says_why_and_for_how_long() {
         answer(429, "{\"retry_after\":-1e300}"),
         answer(404, "{\"message\":\"Unknown Webhook\",\"code\":10015}"),
     ]);
-    let refused = failure(poster.send(&DISCORD, &url, &message(), now()).await);
+    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.text, "answered 429: You are being rate limited.");
     assert_eq!(refused.retry_after, Some(Duration::from_millis(1250)));
-    let refused = failure(poster.send(&DISCORD, &url, &message(), now()).await);
+    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.retry_after, Some(Duration::from_secs(3)));
-    let refused = failure(poster.send(&DISCORD, &url, &message(), now()).await);
+    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.retry_after, None);
-    let refused = failure(poster.send(&DISCORD, &url, &message(), now()).await);
+    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.text, "answered 404: Unknown Webhook (code 10015)");
 }
 
@@ -114,7 +129,7 @@ async fn without_a_version_discord_counts_milliseconds() {
     }]);
     let refused = failure(
         poster()
-            .send(&DISCORD, &webhook(&receiver, ""), &message(), now())
+            .send(&DISCORD, &at(&webhook(&receiver, "")), &outgoing(), now())
             .await,
     );
     assert_eq!(refused.retry_after, Some(Duration::from_millis(1300)));
@@ -138,7 +153,20 @@ async fn a_webhook_that_discord_does_not_know_any_more_switches_its_channel_off(
         (404, "{\"message\":\"404: Not Found\",\"code\":0}", false),
     ] {
         receiver.plan([answer(status, body)]);
-        let refused = failure(poster.send(&DISCORD, &url, &message(), now()).await);
+        let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
         assert_eq!(refused.kind == FailureKind::Gone, gone, "{body}");
     }
+}
+
+#[tokio::test]
+async fn a_refusal_that_quotes_the_message_does_not_repeat_its_link() {
+    let receiver = Receiver::start().await;
+    let link = "https://example.org/ack/signed";
+    receiver.plan([answer(400, link)]);
+    let mut outgoing = outgoing();
+    outgoing.message.ack_link = Some(link.to_owned());
+    let sent = poster()
+        .send(&SLACK, &at(&receiver.url()), &outgoing, now())
+        .await;
+    assert_eq!(sent.detail, "answered 400: https://example.org/ack/…");
 }

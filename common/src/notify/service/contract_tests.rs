@@ -1,0 +1,135 @@
+//! The services against what their makers document: limits, and what answers mean.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use serde_json::Value;
+
+use super::*;
+use crate::incident::{Scope, TransitionKind};
+use crate::notify::chat;
+use crate::notify::delivery::{Failure, FailureKind};
+use crate::notify::testkit::{START, hostile, incident, step};
+
+fn settings() -> Settings {
+    let mut settings = Settings::default();
+    settings.set(URL, "https://ann:hunter2@example.org/below/topic?auth=x");
+    settings
+}
+
+fn requests(service: &str, message: &Message, body: Body) -> Vec<Request> {
+    let outgoing = Outgoing {
+        message: message.clone(),
+        body: Some(body),
+        key: "msg_1".to_owned(),
+    };
+    (Service::named(service).unwrap().requests)(&settings(), &outgoing)
+}
+
+fn text(request: &Request, pointer: &str) -> String {
+    let body: Value = serde_json::from_str(&request.body).unwrap();
+    body.pointer(pointer).unwrap().as_str().unwrap().to_owned()
+}
+
+fn failure(service: &Service, status: u16, body: &str) -> Failure {
+    let reply = Reply {
+        status,
+        retry_after: None,
+        body: body.into(),
+    };
+    let Answer::Failed(failure) = (service.answer)(&settings(), &reply) else {
+        panic!("{service:?} takes {status} for a success");
+    };
+    failure
+}
+
+proptest! {
+    #[test]
+    fn any_message_is_within_the_limits_and_calls_nobody(message in hostile()) {
+        let sent = |service| requests(service, &message, Body::of_test(START)).remove(0);
+        prop_assert!(chat::size(&text(&sent("telegram"), "/text")) <= 4096);
+        prop_assert!(chat::size(&text(&sent("pagerduty"), "/payload/summary")) <= 1024);
+        prop_assert!(chat::size(&sent("teams").body) * 2 <= 28_000);
+        let ntfy = sent("ntfy");
+        prop_assert!(text(&ntfy, "/message").len() <= 4096 && ntfy.body.len() <= 8192);
+        prop_assert!(!text(&ntfy, "/message").contains(" @everyone"));
+    }
+}
+
+#[test]
+fn a_pager_hears_of_no_comment_and_no_reminder() {
+    use TransitionKind::{Acknowledged, Commented, Narrowed, Opened, Resolved, Widened};
+    let mut incident = incident(Scope::Regional);
+    let mut actions = Vec::new();
+    for kind in [Opened, Commented, Widened, Acknowledged, Narrowed, Resolved] {
+        step(&mut incident, kind);
+        let mut body = Body::of_transition(&incident, "https://example.org").unwrap();
+        let message = Message::render(&body, &BTreeMap::new(), None);
+        let sent = requests("pagerduty", &message, body.clone());
+        actions.extend(sent.iter().map(|request| text(request, "/event_action")));
+        body.event = "incident.reminder".to_owned();
+        assert_eq!(requests("pagerduty", &message, body), []);
+    }
+    assert_eq!(actions, ["trigger", "trigger", "acknowledge", "resolve"]);
+}
+
+#[test]
+fn ntfy_is_signed_in_to_at_the_root_above_the_topic() {
+    let body = Body::of_test(START);
+    let message = Message::render(&body, &BTreeMap::new(), None);
+    assert_eq!(
+        requests("ntfy", &message, body)[0].url,
+        "https://ann:hunter2@example.org/below/?auth=x"
+    );
+}
+
+#[test]
+fn a_rate_limit_pauses_the_channel_as_each_service_means_it() {
+    let pause = |service, body| {
+        failure(service, 429, body)
+            .retry_after
+            .map(|it| it.as_secs())
+    };
+    assert_eq!(pause(&pagerduty::PAGERDUTY, ""), Some(30));
+    assert_eq!(
+        pause(&telegram::TELEGRAM, r#"{"parameters":{"retry_after":17}}"#),
+        Some(17)
+    );
+    assert_eq!(pause(&ntfy::NTFY, r#"{"code":42908}"#), None);
+}
+
+#[test]
+fn a_refusal_counts_by_its_status_also_when_cut_off_and_repeats_no_secret() {
+    let quoting = r#"{"message":"bad hunter2","description":"bad hunter2"}"#;
+    for service in SERVICES {
+        let refused = failure(service, 400, quoting);
+        assert_eq!(refused.kind, FailureKind::Rejected);
+        assert!(refused.text.contains("bad …") && !refused.text.contains("hunter2"));
+        assert_eq!(
+            failure(service, 404, &quoting[..9]).kind,
+            FailureKind::Transient
+        );
+    }
+}
+
+#[test]
+fn settings_that_cannot_work_are_refused() {
+    for (service, name, value, said) in [
+        ("teams", URL, "https://acme.webhook.office.com/x", "retired"),
+        ("pagerduty", "key", "u+rest-api-key", "has 14 characters"),
+        ("pagerduty", "key", "", "is empty"),
+        ("pagerduty", "key", &"x".repeat(257), "has 257 bytes"),
+        ("ntfy", "topic", "x", "is no setting"),
+    ] {
+        let mut settings = Settings::default();
+        settings.set(name, value);
+        let refused = Service::named(service)
+            .unwrap()
+            .checked(settings)
+            .err()
+            .unwrap();
+        let first = &refused.as_slice()[0];
+        assert_eq!(first.field, format!("{service}.{name}"));
+        assert!(first.message.contains(said), "{first:?}");
+    }
+}

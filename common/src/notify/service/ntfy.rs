@@ -1,0 +1,88 @@
+//! ntfy: a push notification with a button that acknowledges. Users give the topic's URL; ntfy takes
+//! JSON only at the root above it.
+
+use serde_json::json;
+use url::Url;
+
+use super::{Message, Outgoing, Problems, Request, Service, Setting, Settings, URL};
+use crate::monitor::Severity;
+use crate::notify::chat;
+use crate::notify::marker::Marker;
+
+/// ntfy.
+pub static NTFY: Service = Service {
+    name: "ntfy",
+    title: "ntfy",
+    about: "A topic of ntfy",
+    settings: &[Setting::secret(
+        URL,
+        "--ntfy <URL>",
+        "The topic's URL, such as https://ntfy.sh/TOPIC",
+        "ntfy, by the URL of a topic; @FILE or env:NAME",
+    )],
+    check,
+    requests,
+    ..Service::DEFAULT
+};
+
+/// Of a longer message, in bytes, ntfy makes an attachment.
+const MESSAGE_MAX: usize = 4096;
+const TOPIC_MAX: usize = 64;
+
+fn check(settings: &mut Settings, problems: &mut Problems) {
+    if root_and_topic(settings.get(URL)).is_none() {
+        problems.add(
+            "ntfy.url",
+            "is not the URL of a topic",
+            "write https://ntfy.sh/TOPIC; a topic has 1 to 64 of a-z A-Z 0-9 _ -",
+        );
+    }
+}
+
+/// The root keeps user, password and query: they sign in.
+fn root_and_topic(url: &str) -> Option<(String, String)> {
+    let mut url = Url::parse(url).ok()?;
+    let path = url.path().trim_end_matches('/').to_owned();
+    let (root, topic) = path.rsplit_once('/')?;
+    url.set_path(&format!("{root}/"));
+    let is_plain = topic
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "_-".contains(c));
+    (is_plain && topic.len() <= TOPIC_MAX).then(|| (url.into(), topic.to_owned()))
+}
+
+fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
+    let message = &outgoing.message;
+    let (url, topic) = root_and_topic(settings.get(URL)).unwrap_or_default();
+    let mut body = json!({
+        "topic": topic,
+        "title": chat::plain_title(message),
+        "message": chat::plain_facts(message, MESSAGE_MAX).join("\n"),
+        "priority": priority(message),
+    });
+    if let Some(link) = message.link.as_deref().and_then(chat::link) {
+        body["click"] = json!(link);
+    }
+    if let Some(link) = message.ack_link.as_deref().and_then(chat::link) {
+        body["actions"] = json!([{
+            "action": "http",
+            "label": "Acknowledge",
+            "method": "POST",
+            "url": link,
+            "clear": true,
+        }]);
+    }
+    vec![Request {
+        url,
+        body: body.to_string(),
+    }]
+}
+
+/// 3 is ntfy's default. Good news wakes nobody.
+const fn priority(message: &Message) -> u8 {
+    match (message.marker, message.severity) {
+        (Marker::Red | Marker::Yellow, Some(Severity::Critical)) => 5,
+        (Marker::Red | Marker::Yellow, Some(Severity::Warning)) => 4,
+        _ => 3,
+    }
+}

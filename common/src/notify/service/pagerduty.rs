@@ -1,0 +1,121 @@
+//! PagerDuty's Events API v2: one alert for each incident, triggered, acknowledged and resolved.
+
+use std::time::Duration;
+
+use serde_json::{Map, Value, json};
+
+use super::{
+    Answer, Body, Message, Outgoing, Problems, Reply, Request, Service, Setting, Settings, said,
+};
+use crate::monitor::Severity;
+use crate::notify::chat;
+
+/// PagerDuty.
+pub static PAGERDUTY: Service = Service {
+    name: "pagerduty",
+    title: "PagerDuty",
+    about: "A service of PagerDuty",
+    settings: &[
+        Setting::secret(
+            KEY,
+            "--pagerduty <KEY>",
+            "The integration key of an Events API v2 integration",
+            "PagerDuty, by the key of an Events API v2 integration; @FILE or env:NAME",
+        ),
+        Setting::OTHER_ADDRESS,
+    ],
+    address: "https://events.pagerduty.com/v2/enqueue",
+    check,
+    requests,
+    answer,
+    opens_alert: Some(|body| actions(body) == [TRIGGER]),
+    ..Service::DEFAULT
+};
+
+const KEY: &str = "key";
+const KEY_LEN: usize = 32;
+const TRIGGER: &str = "trigger";
+/// Longest summary that PagerDuty takes.
+const TEXT_MAX: usize = 1024;
+/// Its limit is per key and minute, and its 429 names no time. A backoff for each row would grow to
+/// an hour while the channel works.
+const PAUSE: Duration = Duration::from_secs(30);
+
+fn check(settings: &mut Settings, problems: &mut Problems) {
+    let length = settings.get(KEY).chars().count();
+    // What speaks the same at another address has keys of its own.
+    if length != KEY_LEN
+        && settings
+            .url_or(PAGERDUTY.address)
+            .contains(".pagerduty.com/")
+    {
+        problems.add(
+            "pagerduty.key",
+            format!("has {length} characters, an integration key has {KEY_LEN}"),
+            "copy it from the service in PagerDuty: Integrations, Events API v2",
+        );
+    }
+}
+
+fn actions(body: &Body) -> &'static [&'static str] {
+    let kind = body.data.transition.as_ref().map_or("", |it| &it.kind);
+    match (body.event.as_str(), kind) {
+        ("test", _) => &[TRIGGER, "resolve"],
+        ("incident.reminder", _) => &[],
+        (_, "resolved") => &["resolve"],
+        ("incident.opened" | "system.opened", _) | (_, "opened" | "widened") => &[TRIGGER],
+        (_, "acknowledged") => &["acknowledge"],
+        _ => &[],
+    }
+}
+
+fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
+    let Some(body) = &outgoing.body else {
+        return Vec::new();
+    };
+    let request = |action: &&str| {
+        let mut event = json!({
+            "routing_key": settings.get(KEY),
+            "event_action": action,
+            "dedup_key": body.data.incident.as_ref().map_or(&outgoing.key, |it| &it.id),
+        });
+        if *action == TRIGGER {
+            event["payload"] = payload(&outgoing.message, body);
+            event["client"] = json!("Vigilmon");
+            if let Some(link) = &outgoing.message.link {
+                event["client_url"] = json!(link);
+            }
+        }
+        Request {
+            url: settings.url_or(PAGERDUTY.address).to_owned(),
+            body: event.to_string(),
+        }
+    };
+    actions(body).iter().map(request).collect()
+}
+
+fn payload(message: &Message, body: &Body) -> Value {
+    let fit = |text| json!(chat::fit(text, TEXT_MAX, |_, _| None));
+    let facts = message
+        .facts
+        .iter()
+        .map(|fact| (fact.label.to_owned(), fit(&fact.value)));
+    json!({
+        "summary": fit(&message.title),
+        "source": body.data.monitor.as_ref().map_or("Vigilmon", |it| &it.name),
+        "severity": message.severity.unwrap_or(Severity::Info).as_str(),
+        "timestamp": body.timestamp,
+        "custom_details": facts.collect::<Map<_, _>>(),
+    })
+}
+
+fn answer(settings: &Settings, reply: &Reply) -> Answer {
+    let refusal: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+    let plain = String::from_utf8_lossy(&reply.body);
+    let text = refusal["errors"][0].as_str().unwrap_or(&plain);
+    let mut answer = reply.answer(&said(text, &settings.joined()));
+    if let (Answer::Failed(failure), 429) = (&mut answer, reply.status) {
+        failure.retry_after = failure.retry_after.max(Some(PAUSE));
+    }
+    answer
+}

@@ -1,0 +1,132 @@
+//! Telegram's Bot API. Messages are plain text, so that nothing in them is markup. Links are written
+//! out, since Telegram refuses a button to a host such as `localhost`.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use url::Url;
+
+use super::{Answer, Outgoing, Problems, Reply, Request, Service, Setting, Settings, said};
+use crate::notify::chat;
+
+/// Telegram.
+pub static TELEGRAM: Service = Service {
+    name: "telegram",
+    title: "Telegram",
+    about: "A chat of Telegram, by a bot",
+    settings: &[
+        Setting::secret(
+            TOKEN,
+            "--telegram <TOKEN:CHAT>",
+            "The bot's token, as BotFather gives it",
+            "Telegram, by a bot's token and a chat; @FILE or env:NAME",
+        ),
+        Setting::option(
+            CHAT,
+            "--chat <CHAT>",
+            "The number or @name of the Telegram chat, unless it follows the token",
+        ),
+        Setting::OTHER_ADDRESS,
+    ],
+    address: "https://api.telegram.org",
+    check,
+    requests,
+    answer,
+    moved: |reply| {
+        Some((
+            CHAT,
+            refusal(reply)["parameters"]["migrate_to_chat_id"]
+                .as_i64()?
+                .to_string(),
+        ))
+    },
+    ..Service::DEFAULT
+};
+
+const TOKEN: &str = "token";
+const CHAT: &str = "chat";
+/// Longest message, in characters.
+const TEXT_MAX: usize = 4096;
+
+fn check(settings: &mut Settings, problems: &mut Problems) {
+    // A token has a colon of its own.
+    let given = settings.get(TOKEN).to_owned();
+    if let Some((token, chat)) = given.rsplit_once(':')
+        && token.contains(':')
+        && settings.get(CHAT).is_empty()
+    {
+        settings.set(TOKEN, token);
+        settings.set(CHAT, chat);
+    }
+    let is_word = |text: &str| {
+        !text.is_empty()
+            && text
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
+    };
+    let parts = settings.get(TOKEN).split_once(':');
+    if !parts.is_some_and(|(bot, secret)| bot.parse::<u64>().is_ok() && is_word(secret)) {
+        problems.add(
+            "telegram.token",
+            "is not a bot's token",
+            "BotFather gives one such as 123456:ABC-DEF",
+        );
+    }
+    let remedy = "write TOKEN:CHAT or set `chat`, such as -1001234567890 or @name";
+    match settings.get(CHAT) {
+        "" => problems.add("telegram.token", "names no chat", remedy),
+        chat if chat.parse::<i64>().is_ok() || chat.strip_prefix('@').is_some_and(is_word) => {}
+        // Not repeated: written in the wrong order, it is the secret.
+        _ => problems.add("telegram.chat", "is neither a number nor an @name", remedy),
+    }
+}
+
+fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
+    let message = &outgoing.message;
+    let title = chat::plain_title(message);
+    let line = |before, link: &Option<String>| {
+        Some(format!("\n\n{before}{}", chat::link(link.as_ref()?)?))
+    };
+    let links = [
+        line("", &message.link),
+        line("Acknowledge: ", &message.ack_link),
+    ];
+    let links: String = links.into_iter().flatten().collect();
+    let facts = chat::plain_facts(message, TEXT_MAX - chat::size(&title) - chat::size(&links));
+    let body = json!({
+        "chat_id": settings.get(CHAT),
+        "text": format!("{title}\n{}{links}", facts.join("\n")),
+        "link_preview_options": { "is_disabled": true },
+    });
+    vec![Request {
+        url: address(settings),
+        body: body.to_string(),
+    }]
+}
+
+/// An address without a path is a Bot API server; any other is taken whole.
+fn address(settings: &Settings) -> String {
+    let given = settings.url_or(TELEGRAM.address);
+    match Url::parse(given) {
+        Ok(mut url) if url.path() == "/" => {
+            url.set_path(&format!("/bot{}/sendMessage", settings.get(TOKEN)));
+            url.into()
+        }
+        Ok(_) | Err(_) => given.to_owned(),
+    }
+}
+
+fn answer(settings: &Settings, reply: &Reply) -> Answer {
+    let refusal = refusal(reply);
+    let text = refusal["description"].as_str().unwrap_or_default();
+    let mut answer = reply.answer(&said(text, &settings.joined()));
+    if let Answer::Failed(failure) = &mut answer {
+        let wait = refusal["parameters"]["retry_after"].as_u64();
+        failure.retry_after = wait.map(Duration::from_secs).or(failure.retry_after);
+    }
+    answer
+}
+
+fn refusal(reply: &Reply) -> Value {
+    serde_json::from_slice(&reply.body).unwrap_or_default()
+}

@@ -1,0 +1,200 @@
+//! PagerDuty, Telegram, Teams and ntfy, and the link that acknowledges.
+
+use reqwest::Method;
+use vigilmon_tests::background::ask;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::services::{
+    CANARY, GROUP, PAGERDUTY_KEY, SUPERGROUP, Services, TELEGRAM_TOKEN,
+};
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::scene::{HOOK, SOON, Scene};
+use crate::secrets::clean_folder;
+use crate::visit::Visit;
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+/// A channel of each service, called as its receiver.
+fn add_all(cli: &Cli, services: &Services) {
+    let url = services.url("");
+    for channel in [
+        format!("pagerduty --pagerduty {PAGERDUTY_KEY} --url {url}/v2/enqueue"),
+        format!("telegram --telegram {TELEGRAM_TOKEN}:{GROUP} --url {url}"),
+        format!("teams --teams {url}/workflows/usual?sig={CANARY}"),
+        format!("bare --teams {url}/workflows/bare --card bare"),
+        format!("ntfy --ntfy {url}/{CANARY}"),
+    ] {
+        cli.ok(&words(&format!("channel add {channel}")));
+    }
+}
+
+#[test]
+fn every_service_hears_of_an_incident_and_one_tap_in_ntfy_stops_the_steps() {
+    let (mut scene, services, site) = (Scene::start(), Services::start(), Target::start());
+    let cli = scene.up.cli();
+    add_all(&cli, &services);
+    cli.ok(&words(
+        "route add all --to pagerduty,telegram,teams,bare,ntfy,mail --then 30s=hook",
+    ));
+    scene.watch("api", &site.url(), &[]);
+    site.behave(Behaviour::status(503));
+    for service in ["telegram", "teams", "bare", "ntfy"] {
+        let said = services.wait_for(service, 1, SOON)[0].to_string();
+        for part in ["DOWN: ", "503 Service Unavailable", "/incidents/", "/ack/"] {
+            assert!(said.contains(part), "{service}: {said}");
+        }
+    }
+    let mail = scene.wait_for_mail("DOWN: ", "api");
+    assert!(mail.text.unwrap().contains("/ack/") && mail.html.unwrap().contains("/ack/"));
+    let push = services.wait_for("ntfy", 1, SOON).remove(0);
+    assert_eq!(push["priority"], 5);
+    let button = &push["actions"][0];
+    assert_eq!([&button["action"], &button["method"]], ["http", "POST"]);
+    let link = button["url"].as_str().unwrap();
+    let status = |method, link: &str| ask(method, link, &[]).unwrap().status;
+    let step = || cli.rows(&["channel", "deliveries", HOOK])[0]["result"].clone();
+    assert_eq!(status(Method::POST, &link[..link.len() - 2]), 404);
+    assert_eq!(status(Method::GET, link), 200);
+    assert_eq!(step(), "waiting");
+
+    assert_eq!(
+        [status(Method::POST, link), status(Method::POST, link)],
+        [200; 2]
+    );
+    // A step is decided when it is due.
+    wait::until_a_command_says("the step is called off", 3 * SOON, || {
+        step() == "suppressed"
+    });
+    site.behave(Behaviour::well());
+    let events = services.wait_for("pagerduty", 3, SOON);
+    let actions: Vec<_> = events.iter().map(|event| &event["event_action"]).collect();
+    assert_eq!(actions, ["trigger", "acknowledge", "resolve"]);
+    let incident = cli.rows(&["incident", "list"]).remove(0);
+    assert!(
+        events
+            .iter()
+            .all(|event| event["dedup_key"] == incident["id"])
+    );
+    assert_eq!(
+        [status(Method::GET, link), status(Method::POST, link)],
+        [410; 2]
+    );
+
+    let trigger = cli
+        .rows(&["channel", "deliveries", "pagerduty"])
+        .pop()
+        .unwrap();
+    let again = cli.run(&[
+        "channel",
+        "deliveries",
+        "pagerduty",
+        "--resend",
+        trigger["key"].as_str().unwrap(),
+    ]);
+    assert!(again.err.contains("its incident is over"), "{again:#?}");
+
+    let mut shown = scene.up.process().log();
+    for line in [
+        "export",
+        "channel list -o json",
+        "channel deliveries ntfy -o json",
+    ] {
+        shown.push_str(&cli.ok(&words(line)));
+    }
+    scene.up.stop();
+    for secret in [CANARY, link.rsplit_once('/').unwrap().1] {
+        assert!(!shown.contains(secret), "{shown}");
+        clean_folder(&scene.up.data(), secret);
+    }
+}
+
+#[test]
+fn channels_outlive_a_restart_an_export_and_their_form() {
+    let (mut up, services) = (Up::start(&Options::new()), Services::start());
+    let cli = up.cli();
+    add_all(&cli, &services);
+    up.stop();
+    up.start_again(&Options::new());
+    let exported = cli.ok(&["export"]);
+    let editor = Visit::begin(&up, "editor");
+    for name in ["pagerduty", "telegram", "bare", "ntfy"] {
+        let form = format!("/alerts/channels/{name}/edit");
+        let saved = editor.send_form(&form, &editor.look(&form), &[]);
+        assert_eq!(saved.status, 303, "{}", saved.body);
+    }
+    let apply = |text: &str| {
+        let file = up.folder().join("channels.yaml");
+        std::fs::write(&file, text).unwrap();
+        cli.run(&["apply", "-f", file.to_str().unwrap()])
+    };
+    assert!(apply(&exported).out.contains("no changes"), "{exported}");
+
+    let test = |name| cli.ok(&["channel", "test", name]);
+    test("pagerduty");
+    let events = services.wait_for("pagerduty", 2, SOON);
+    assert_eq!(
+        [&events[0]["event_action"], &events[1]["event_action"]],
+        ["trigger", "resolve"]
+    );
+    assert_eq!(events[0]["dedup_key"], events[1]["dedup_key"]);
+    assert!(test("teams").contains("202 Accepted; only"));
+    assert!(test("telegram").contains(&SUPERGROUP.to_string()));
+    let telegram = |url: &str| {
+        let keys = format!("token: keep, chat: {SUPERGROUP}, url: '{url}'");
+        apply(&format!(
+            "channels: [{{name: telegram, telegram: {{{keys}}}}}]"
+        ))
+    };
+    let elsewhere = Services::start();
+    let refused = telegram(&elsewhere.url(""));
+    assert!(
+        refused.err.contains("not kept for another host"),
+        "{refused:#?}"
+    );
+    assert_eq!(telegram("keep").code, 0);
+    assert!(!test("telegram").contains("moved"));
+}
+
+#[test]
+fn what_cannot_work_is_refused_at_once_or_in_the_words_of_the_service() {
+    let (up, services) = (Up::start(&Options::new()), Services::start());
+    let cli = up.cli();
+    let add = |flags: &str| {
+        let flags = flags
+            .replace("URL", &services.url(""))
+            .replace("TOKEN", TELEGRAM_TOKEN);
+        cli.run(&words(&format!("channel add x {flags}")))
+    };
+    for (flags, said) in [
+        ("--telegram TOKEN --url URL", "--telegram: names no chat"),
+        ("--telegram 42:TOKEN --url URL", "neither a number"),
+        ("--teams URL --card wide", "--card: `wide`"),
+        ("--ntfy URL", "--ntfy: is not the URL of a topic"),
+        ("--ntfy URL/a --card bare", "goes with --teams"),
+        ("--pagerduty TOKEN --url nowhere", "--url: is not a URL"),
+    ] {
+        let done = add(flags);
+        assert!(
+            done.code != 0 && done.err.contains(said) && !done.err.contains(CANARY),
+            "{done:#?}"
+        );
+    }
+    for (flags, said) in [
+        ("--telegram TOKEN --chat -7 --url URL", "chat not found"),
+        ("--telegram 1:wrong:7 --url URL", "401: Unauthorized"),
+        ("--pagerduty short --url URL/v2/enqueue", "400: Length of"),
+        ("--teams URL/TOKEN", "answered 404"),
+    ] {
+        assert_eq!(add(flags).code, 0, "{flags}");
+        let done = cli.run(&["channel", "test", "x"]);
+        assert!(
+            done.code == 1 && done.err.contains(said) && !done.err.contains(CANARY),
+            "{done:#?}"
+        );
+        cli.ok(&["channel", "remove", "x"]);
+    }
+}
