@@ -44,6 +44,10 @@ pub enum ChannelKind {
         url: Sealed,
         /// The sealed `whsec_…` signing secret.
         secret: Sealed,
+        /// Makes the body. Sealed, since some receivers take their key in the body.
+        template: Option<Sealed>,
+        /// Further headers, by name.
+        headers: BTreeMap<String, StoredValue>,
     },
     /// One of [`SERVICES`].
     Post {

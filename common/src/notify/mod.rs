@@ -23,6 +23,7 @@ pub mod routing;
 pub mod row;
 pub mod service;
 pub mod steps;
+pub mod template;
 pub mod unheard;
 pub mod warnings;
 

@@ -205,6 +205,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         | ValueType::Text(_)
         | ValueType::Image(_)
         | ValueType::Body(_)
+        | ValueType::SecretBody(_)
         | ValueType::TimeZone(_)
         | ValueType::Secret(_)
         | ValueType::Basic(_)
@@ -310,7 +311,9 @@ impl<M: FromFlags> Flags<M> {
                     .map_err(|wrong| Failure::new(exit::FAILED, format!("{name}: {wrong}"), ""));
                 parsed.set(field, read);
             }
-            ValueType::Body(field) => parsed.set(field, body(name, text())),
+            ValueType::Body(field) | ValueType::SecretBody(field) => {
+                parsed.set(field, body(name, text()))
+            }
             ValueType::TimeZone(field) => parsed.set(field, time_zone(name, text())),
             ValueType::Secret(field) => parsed.set(field, secret(name, &text())),
             ValueType::Basic(field) => parsed.set(field, basic(name, &text())),

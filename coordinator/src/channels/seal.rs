@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::{ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::service::{self, Service, Settings, URL};
+use vigilmon_common::notify::{SERVICES, template};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::is_secret_header;
 use vigilmon_proto::convert::channel::service_from_wire;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::v1;
@@ -181,7 +182,9 @@ impl Checker {
         problems: &mut Problems,
     ) -> Option<Checked> {
         let (kept_url, kept_secret) = match stored {
-            Some(ChannelKind::Webhook { shown, url, secret }) => (Some((shown, url)), Some(secret)),
+            Some(ChannelKind::Webhook {
+                shown, url, secret, ..
+            }) => (Some((shown, url)), Some(secret)),
             Some(_) | None => (None, None),
         };
         let url = self.receiver("webhook", &given.url, kept_url);
@@ -199,8 +202,74 @@ impl Checker {
         };
         let url = noted(url, problems);
         let secret = noted(secret, problems);
+        let has_moved = url
+            .as_ref()
+            .zip(kept_url)
+            .is_some_and(|(new, old)| new.0 != *old.0);
+        let (template, headers) = noted(
+            self.template_and_headers(given, stored, has_moved),
+            problems,
+        )?;
         let ((shown, url), (secret, made)) = (url?, secret?);
-        Some((ChannelKind::Webhook { shown, url, secret }, made))
+        Some((
+            ChannelKind::Webhook {
+                shown,
+                url,
+                secret,
+                template,
+                headers,
+            },
+            made,
+        ))
+    }
+
+    fn template_and_headers(
+        &self,
+        given: &v1::WebhookChannel,
+        stored: Option<&ChannelKind>,
+        has_moved: bool,
+    ) -> Result<(Option<Sealed>, BTreeMap<String, StoredValue>), Problems> {
+        let (kept_template, kept_headers) = match stored {
+            Some(ChannelKind::Webhook {
+                template, headers, ..
+            }) => (template.as_ref(), headers),
+            Some(_) | None => (None, &BTreeMap::new()),
+        };
+        let mut problems = Problems::none();
+        let pairs: Vec<(&str, &str)> = given
+            .headers
+            .iter()
+            .map(|it| (it.name.trim(), it.value.trim()))
+            .collect();
+        template::check_headers(&pairs, &mut problems);
+        let template = match given.template.trim() {
+            "" => None,
+            MASK => noted(
+                keep("webhook.template", kept_template, has_moved),
+                &mut problems,
+            ),
+            _ => {
+                let content_type = pairs
+                    .iter()
+                    .find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
+                template::check(&given.template, content_type.map(|it| it.1), &mut problems);
+                Some(self.sealed(&given.template, kept_template))
+            }
+        };
+        let header = |(name, value): (&str, &str)| {
+            let kept = kept_headers.get(name).and_then(secret_of);
+            let value = match value {
+                MASK => StoredValue::Secret(noted(
+                    keep("webhook.header", kept, has_moved),
+                    &mut problems,
+                )?),
+                _ if is_secret_header(name) => StoredValue::Secret(self.sealed(value, kept)),
+                _ => StoredValue::Plain(value.to_owned()),
+            };
+            Some((name.to_owned(), value))
+        };
+        let headers = pairs.into_iter().filter_map(header).collect();
+        problems.or((template, headers))
     }
 
     /// Sealing twice gives two texts: secrets are the same when they open to the same.

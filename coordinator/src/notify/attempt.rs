@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::notify::ack;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::notify::service::{Outgoing, Settings};
+use vigilmon_common::notify::{ack, template};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::fault;
 use zeroize::Zeroizing;
@@ -87,9 +87,24 @@ impl Senders {
             return Ok(Attempted::withheld(why));
         }
         Ok(match &channel.kind {
-            ChannelKind::Webhook { url, secret, .. } => {
+            ChannelKind::Webhook {
+                url,
+                secret,
+                template,
+                headers,
+                ..
+            } => {
                 let (url, secret) = (self.unseal(url)?, self.unseal(secret)?);
-                webhook::send(poster, &url, &secret, &row.key, &row.body, now).await
+                let Some(body) = self.webhook_body(template.as_ref(), attempt)? else {
+                    return Ok(Attempted::skipped(
+                        "its template gives nothing for this event".to_owned(),
+                    ));
+                };
+                let headers = headers
+                    .iter()
+                    .map(|(name, value)| webhook::header(name, &self.open(value)?));
+                let headers = headers.collect::<Result<_, Failure>>()?;
+                webhook::send(poster, &url, &secret, &row.key, &body, headers, now).await
             }
             ChannelKind::Post {
                 service, settings, ..
@@ -127,6 +142,26 @@ impl Senders {
                 });
                 Attempted::delivered("taken by the inbox")
             }
+        })
+    }
+
+    /// A template that fails counts as a refusal: the fallback hears at once, and it can be mended.
+    fn webhook_body(
+        &self,
+        source: Option<&Sealed>,
+        attempt: &Attempt<'_>,
+    ) -> Result<Option<String>, Failure> {
+        let row = &attempt.rows[0];
+        let Some(source) = source else {
+            return Ok(Some(row.body.clone()));
+        };
+        let rendered =
+            template::render(&self.unseal(source)?, &body(row)?, &self.message(attempt)?);
+        rendered.map_err(|error| {
+            Failure::new(
+                FailureKind::Rejected,
+                format!("its template fails: {error}"),
+            )
         })
     }
 

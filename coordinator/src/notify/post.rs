@@ -129,8 +129,12 @@ impl Poster {
             .map_err(|_| Failure::new(FailureKind::Permanent, "its URL cannot be read"))?;
         self.check_literal(&url)
             .map_err(|denied| denied_failure(&denied))?;
-        let request = self.client.post(url).headers(headers);
-        let request = request.header(CONTENT_TYPE, "application/json").body(body);
+        let request = self
+            .client
+            .post(url)
+            .header(CONTENT_TYPE, "application/json");
+        // These replace what is set so far.
+        let request = request.headers(headers).body(body);
         request.send().await.map_err(|error| failure_of(&error))
     }
 

@@ -159,6 +159,8 @@ pub(super) fn webhook_channel(n: u8, url: &str) -> Channel {
         shown: String::new(),
         url: Sealed(key().seal(url.as_bytes())),
         secret: Sealed(key().seal(SECRET.as_bytes())),
+        template: None,
+        headers: [].into(),
     };
     channel(n, kind)
 }

@@ -1,6 +1,6 @@
 //! Webhooks: signed POSTs by the Standard Webhooks specification.
 
-use reqwest::header::{HeaderMap, HeaderValue};
+use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use standardwebhooks::{
     HEADER_WEBHOOK_ID, HEADER_WEBHOOK_SIGNATURE, HEADER_WEBHOOK_TIMESTAMP, Webhook,
 };
@@ -17,17 +17,24 @@ pub(super) async fn send(
     secret: &str,
     key: &str,
     body: &str,
+    mut headers: HeaderMap,
     now: Time,
 ) -> Attempted {
-    let headers = match signed(secret, key, body, now) {
-        Ok(headers) => headers,
+    match signed(secret, key, body, now) {
+        Ok(signed) => headers.extend(signed),
         Err(failure) => return Attempted::failed(failure),
-    };
+    }
     // What a receiver of one's own answers may hold anything: it is not repeated.
     let answer = |reply: &Reply| reply.answer("");
     poster
         .post(url, headers, body.to_owned(), now, answer)
         .await
+}
+
+/// A header of the user's.
+pub(super) fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), Failure> {
+    let header = name.parse().ok().zip(value.parse().ok());
+    header.ok_or_else(|| Failure::new(FailureKind::Permanent, "a header is malformed"))
 }
 
 fn signed(secret: &str, key: &str, body: &str, now: Time) -> Result<HeaderMap, Failure> {

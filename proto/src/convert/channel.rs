@@ -39,9 +39,19 @@ pub fn channel_to_wire(
 fn kind_to_wire(kind: &ChannelKind) -> Kind {
     let masked = || MASK.to_owned();
     match kind {
-        ChannelKind::Webhook { .. } => Kind::Webhook(v1::WebhookChannel {
+        ChannelKind::Webhook {
+            template, headers, ..
+        } => Kind::Webhook(v1::WebhookChannel {
             url: masked(),
             secret: masked(),
+            template: template.as_ref().map(|_| masked()).unwrap_or_default(),
+            headers: headers
+                .iter()
+                .map(|(name, value)| v1::Header {
+                    name: name.clone(),
+                    value: shown(value),
+                })
+                .collect(),
         }),
         ChannelKind::Post {
             service, settings, ..

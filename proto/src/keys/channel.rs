@@ -5,7 +5,7 @@ use vigilmon_common::notify::service::{Setting, discord, ntfy, pagerduty, slack,
 use crate::v1;
 use crate::v1::channel::Kind as ChannelKind;
 
-use super::ValueType::{Kind, Name, Names, Secret, Text};
+use super::ValueType::{Kind, Name, Names, RequestHeaders, Secret, SecretBody, Text};
 use super::{Case, Field, Key, OneOf, Table, key, name};
 
 macro_rules! kind {
@@ -89,6 +89,10 @@ pub static WEBHOOK: Table<v1::Channel> = Table {
         key("secret", Secret(kind!(Webhook, "webhook", secret)),
             "The signing secret, whsec_…; one is made when there is none")
             .flag("--secret <whsec_…>", "The webhook's signing secret, whsec_…; made when absent; @FILE or env:NAME"),
+        key("template", SecretBody(kind!(Webhook, "webhook", template)), "A minijinja template that makes the body")
+            .flag("--template <@FILE>", "A minijinja template that makes the webhook's body"),
+        key("header", RequestHeaders(kind!(Webhook, "webhook", headers)), "Further headers")
+            .flag("--header <K: V>", "A further header of the webhook; the value may be @FILE or env:NAME"),
     ],
     one_of: None,
 };

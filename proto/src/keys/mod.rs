@@ -104,6 +104,8 @@ pub enum ValueType<M: 'static> {
     Text(Field<M, String>),
     /// As text; its flag also reads a file.
     Body(Field<M, String>),
+    /// As a body; `keep` stands for what is stored.
+    SecretBody(Field<M, String>),
     /// A picture as a `data:` URL; flags and files name the file.
     Image(Field<M, String>),
     /// Certificates as PEM; flags and files name the file.

@@ -117,6 +117,7 @@ impl<M: 'static> Key<M> {
             | ValueType::Certificates(field)
             | ValueType::PrivateKey(field)
             | ValueType::Body(field)
+            | ValueType::SecretBody(field)
             | ValueType::TimeZone(field)
             | ValueType::Secret(field)
             | ValueType::Joined(field) => (field.get)(message).map(|text| vec![text.clone()]),
@@ -188,7 +189,9 @@ impl<M: 'static> Key<M> {
             | ValueType::TimeZone(field) => {
                 reading.set(field, Ok(first.trim().to_owned()));
             }
-            ValueType::Body(field) => reading.set(field, Ok(first.clone())),
+            ValueType::Body(field) | ValueType::SecretBody(field) => {
+                reading.set(field, Ok(first.clone()))
+            }
             ValueType::Secret(field) => {
                 let value = text::value(first);
                 reading.set(field, Ok(value.unwrap_or(first).to_owned()));
@@ -308,6 +311,7 @@ mod tests {
             | ValueType::Certificates(_)
             | ValueType::PrivateKey(_)
             | ValueType::Body(_)
+            | ValueType::SecretBody(_)
             | ValueType::TimeZone(_)
             | ValueType::Secret(_)
             | ValueType::Joined(_) => vec!["some text"],

@@ -44,6 +44,7 @@ mod service;
 mod services;
 mod status_pages;
 mod storms;
+mod templates;
 mod tokens;
 mod uptime;
 mod visit;

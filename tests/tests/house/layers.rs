@@ -37,6 +37,7 @@ const CORE_MAY_USE: &[&str] = &[
     "icu_properties",
     "ipnet",
     "jiff",
+    "minijinja",
     "percent-encoding",
     "regex",
     "rustls-pki-types",

@@ -107,7 +107,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         | ValueType::Body(field)
         | ValueType::TimeZone(field)
         | ValueType::Joined(field) => text((field.get)(message)?),
-        ValueType::Secret(field) | ValueType::PrivateKey(field) => {
+        ValueType::Secret(field) | ValueType::SecretBody(field) | ValueType::PrivateKey(field) => {
             text(kept((field.get)(message)?))
         }
         ValueType::Basic(field) => {

@@ -243,6 +243,7 @@ fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
             set(field, message, text.map(str::to_owned));
         }
         ValueType::Secret(field) => set(field, message, text.map(secret)),
+        ValueType::SecretBody(field) => set(field, message, text.map(|it| kept(it).to_owned())),
         ValueType::Basic(field) => set(field, message, text.and_then(basic)),
         ValueType::Word(words, field) => {
             set(field, message, text.and_then(|text| words.number(text)));

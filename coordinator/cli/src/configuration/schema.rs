@@ -91,6 +91,7 @@ fn value<M>(value: &ValueType<M>) -> Value {
         | ValueType::Certificates(_)
         | ValueType::PrivateKey(_)
         | ValueType::Body(_)
+        | ValueType::SecretBody(_)
         | ValueType::TimeZone(_)
         | ValueType::Secret(_)
         | ValueType::Basic(_) => text(),

@@ -141,6 +141,14 @@ impl ChangeList {
         let mut settings: Vec<String> = settings
             .map(|(name, value)| format!("{name}={value}"))
             .collect();
+        if let Some(v1::channel::Kind::Webhook(hook)) = &wire.kind {
+            settings.extend(
+                hook.headers
+                    .iter()
+                    .map(|it| format!("{}: {}", it.name, it.value)),
+            );
+            settings.extend((!hook.template.is_empty()).then(|| "a template".to_owned()));
+        }
         settings.sort();
         vec![
             Field::new("kind", channel.kind.as_str()),

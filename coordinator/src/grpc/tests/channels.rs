@@ -18,6 +18,7 @@ async fn a_channel_never_shows_its_secrets_again() {
         v1::channel::Kind::Webhook(v1::WebhookChannel {
             url: url.to_owned(),
             secret: secret.to_owned(),
+            ..Default::default()
         })
     };
     let hook = |kind| v1::Channel {
@@ -308,6 +309,7 @@ async fn a_url_of_another_service_is_refused_but_a_channel_that_has_it_keeps_it(
         kind: Some(v1::channel::Kind::Webhook(v1::WebhookChannel {
             url: url.to_owned(),
             secret: String::new(),
+            ..Default::default()
         })),
         ..Default::default()
     };
@@ -324,6 +326,8 @@ async fn a_url_of_another_service_is_refused_but_a_channel_that_has_it_keeps_it(
         shown: "https://hooks.slack.com/…".to_owned(),
         url: Sealed(scene::key().seal(url.as_bytes())),
         secret: Sealed(Vec::new()),
+        template: None,
+        headers: [].into(),
     };
     let name = Name::parse("hook").unwrap();
     let by = Actor::coordinator();

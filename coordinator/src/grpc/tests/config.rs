@@ -33,6 +33,7 @@ fn hook(name: &str, url: &str, secret: &str) -> v1::Channel {
     let webhook = v1::WebhookChannel {
         url: url.to_owned(),
         secret: secret.to_owned(),
+        ..Default::default()
     };
     v1::Channel {
         name: name.to_owned(),

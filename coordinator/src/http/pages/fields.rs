@@ -484,9 +484,10 @@ impl Way {
             | ValueType::Joined(_)
             | ValueType::Map(_)
             | ValueType::Kind(..) => Self::Line,
-            ValueType::Body(_) | ValueType::Certificates(_) | ValueType::PrivateKey(_) => {
-                Self::Area
-            }
+            ValueType::Body(_)
+            | ValueType::SecretBody(_)
+            | ValueType::Certificates(_)
+            | ValueType::PrivateKey(_) => Self::Area,
             ValueType::Word(..) => Self::One,
             ValueType::Words(..) | ValueType::Events(_) | ValueType::Regions(_) => Self::Several,
             ValueType::Names(_)
@@ -538,7 +539,9 @@ fn said<M>(key: &Key<M>, message: &M) -> Vec<String> {
 /// A text of a key as a change may show it: of a secret that was typed only that it is another one.
 fn without_secret<M>(key: &Key<M>, text: String) -> String {
     let (name, secret) = match &key.value {
-        ValueType::Secret(_) | ValueType::PrivateKey(_) => ("", text.as_str()),
+        ValueType::SecretBody(_) | ValueType::Secret(_) | ValueType::PrivateKey(_) => {
+            ("", text.as_str())
+        }
         ValueType::Basic(_) => text.split_at(text.find(':').map_or(0, |colon| colon + 1)),
         ValueType::RequestHeaders(_) => match text.split_once(": ") {
             Some((name, value)) if is_secret_header(name) => (&text[..name.len() + 2], value),

@@ -26,7 +26,16 @@ async fn a_receiver_can_verify_what_it_gets() {
     vigilmon_runtime::tls::install_provider();
     let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
     let url = receiver.url();
-    let attempted = send(&poster, &url, SECRET, "msg_1", "{\"a\":1}", now()).await;
+    let attempted = send(
+        &poster,
+        &url,
+        SECRET,
+        "msg_1",
+        "{\"a\":1}",
+        HeaderMap::new(),
+        now(),
+    )
+    .await;
     assert_eq!(attempted, Attempted::delivered("204 No Content"));
     let got = &receiver.received()[0];
     assert_eq!(got.path, "/hook?key=hidden");
@@ -44,7 +53,16 @@ async fn a_secret_that_is_none_sends_nothing() {
     let receiver = Receiver::start().await;
     vigilmon_runtime::tls::install_provider();
     let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
-    let attempted = send(&poster, &receiver.url(), "whsec_!", "msg_1", "{}", now()).await;
+    let attempted = send(
+        &poster,
+        &receiver.url(),
+        "whsec_!",
+        "msg_1",
+        "{}",
+        HeaderMap::new(),
+        now(),
+    )
+    .await;
     assert_eq!(attempted.detail, "its signing secret is malformed");
     assert!(receiver.received().is_empty());
 }

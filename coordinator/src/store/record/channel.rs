@@ -18,10 +18,18 @@ impl Stored for Channel {
 
     fn to_message(&self) -> pb::Channel {
         let kind = match &self.kind {
-            ChannelKind::Webhook { shown, url, secret } => Kind::Webhook(Webhook {
+            ChannelKind::Webhook {
+                shown,
+                url,
+                secret,
+                template,
+                headers,
+            } => Kind::Webhook(Webhook {
                 shown: shown.clone(),
                 sealed_url: Bytes::copy_from_slice(&url.0),
                 sealed_secret: Bytes::copy_from_slice(&secret.0),
+                sealed_template: template.as_ref().map(|it| Bytes::copy_from_slice(&it.0)),
+                headers: headers.iter().map(setting_message).collect(),
             }),
             ChannelKind::Post {
                 service,
@@ -65,6 +73,8 @@ impl Stored for Channel {
                 shown: webhook.shown,
                 url: Sealed(webhook.sealed_url.into()),
                 secret: Sealed(webhook.sealed_secret.into()),
+                template: webhook.sealed_template.map(|it| Sealed(it.into())),
+                headers: webhook.headers.into_iter().map(setting).collect(),
             },
             Kind::Slack(slack) => post("slack", slack)?,
             Kind::Discord(discord) => post("discord", discord)?,

@@ -375,6 +375,8 @@ pub(super) fn channel(n: u64) -> Channel {
             shown: "https://hooks.example.com/…".to_owned(),
             url: Sealed(vec![1, 2, 3]),
             secret: Sealed(vec![4, 5]),
+            template: None,
+            headers: [].into(),
         },
         fallback: Some(channel_id(n + 1)),
         disabled: Some("410 Gone".to_owned()),

@@ -53,6 +53,12 @@ static LAYOUT: Layout = Layout {
                 look("webhook.secret", "Signing secret")
                     .like("whsec_…")
                     .hint("One is made, and shown once, when you leave this empty."),
+                look("webhook.template", "Template")
+                    .like("{\"text\": {{ title }}}")
+                    .hint("Makes the body. Kept as a secret: it is not shown again."),
+                look("webhook.header", "Headers")
+                    .like("Authorization: Bearer …")
+                    .hint("One in a line."),
                 look("pagerduty.url", "URL").like("https://events.eu.pagerduty.com/v2/enqueue"),
                 look("telegram.url", "URL"),
                 look("fallback", "Fallback")

@@ -1,0 +1,174 @@
+//! An event of every type and shape, to try templates on.
+
+use std::time::Duration;
+
+use crate::notify::body::{
+    Body, Data, HeartbeatPart, IncidentPart, MonitorPart, ReasonPart, RegionsPart, Seconds,
+    StepPart, SystemPart, TransitionPart, WarningPart,
+};
+use crate::time::Time;
+
+const ID: &str = "01930000-0000-7000-8000-000000000000";
+const AT: Time = Time::EPOCH;
+const SPAN: Seconds = Seconds(Duration::from_secs(60));
+
+pub(super) fn all() -> Vec<Body> {
+    let mut all = Vec::new();
+    let mut add = |event: &str, data| {
+        all.push(Body {
+            event: event.into(),
+            timestamp: AT,
+            data,
+        })
+    };
+    for (event, kind, status) in [
+        ("incident.opened", "opened", "open"),
+        ("incident.reminder", "opened", "open"),
+        ("incident.updated", "acknowledged", "acknowledged"),
+        ("incident.resolved", "resolved", "resolved"),
+    ] {
+        add(event, of_monitor(incident(kind, status)));
+        add(event, of_heartbeat(incident(kind, status)));
+    }
+    let step = Some(StepPart {
+        route: "on-call".into(),
+        number: 1,
+        after_seconds: SPAN,
+    });
+    add(
+        "incident.opened",
+        Data {
+            step,
+            ..of_monitor(incident("opened", "open"))
+        },
+    );
+    add("system.opened", of_system(incident("opened", "open")));
+    add(
+        "system.resolved",
+        of_system(incident("resolved", "resolved")),
+    );
+    add(
+        "monitor.degraded",
+        warning(|it| it.threshold_ms = Some(500)),
+    );
+    add(
+        "monitor.degraded_cleared",
+        warning(|it| it.duration_seconds = Some(SPAN)),
+    );
+    add(
+        "monitor.certificate_expiring",
+        warning(|it| (it.threshold_days, it.expires_at) = (Some(7.0), Some(AT))),
+    );
+    add("test", Data::default());
+    all
+}
+
+fn incident(kind: &str, status: &str) -> Data {
+    let end = (status == "resolved").then_some(AT);
+    Data {
+        incident: Some(IncidentPart {
+            id: ID.into(),
+            scope: "global".into(),
+            severity: "critical".into(),
+            status: status.into(),
+            started_at: AT,
+            decided_at: AT,
+            ended_at: end,
+            resolved_at: end,
+            duration_seconds: end.map(|_| SPAN),
+            resolution: end.map(|_| "recovered".into()),
+            url: format!("https://example.org/incidents/{ID}"),
+        }),
+        transition: Some(TransitionPart {
+            seq: 1,
+            kind: kind.into(),
+            at: AT,
+            by: (kind == "acknowledged").then(|| "ann".into()),
+            note: String::new(),
+        }),
+        reason: Some(reason(None)),
+        ..Data::default()
+    }
+}
+
+fn of_monitor(data: Data) -> Data {
+    Data {
+        monitor: Some(monitor()),
+        reason: Some(reason(Some(503))),
+        regions: Some(RegionsPart {
+            failing: vec!["eu-west".into()],
+            required: 1,
+            assigned: 1,
+            ..RegionsPart::default()
+        }),
+        ..data
+    }
+}
+
+fn of_heartbeat(data: Data) -> Data {
+    Data {
+        monitor: Some(MonitorPart {
+            kind: "heartbeat".into(),
+            target: None,
+            ..monitor()
+        }),
+        heartbeat: Some(HeartbeatPart {
+            state: "down".into(),
+            expected_every_seconds: Some(SPAN),
+            cron: None,
+            time_zone: None,
+            grace_seconds: SPAN,
+            last_ping_at: Some(AT),
+            due_at: Some(AT),
+            late_seconds: Some(SPAN),
+        }),
+        ..data
+    }
+}
+
+fn of_system(data: Data) -> Data {
+    let system = Some(SystemPart {
+        about: "eu-west".into(),
+        summary: "EU-West has no agent".into(),
+        affected: vec!["api".into()],
+    });
+    Data { system, ..data }
+}
+
+fn warning(fill: fn(&mut WarningPart)) -> Data {
+    let mut warning = WarningPart {
+        id: ID.into(),
+        severity: "warning".into(),
+        reason: reason(None),
+        threshold_ms: None,
+        duration_seconds: None,
+        threshold_days: None,
+        expires_at: None,
+        url: format!("https://example.org/monitors/{ID}"),
+    };
+    fill(&mut warning);
+    Data {
+        monitor: Some(monitor()),
+        warning: Some(warning),
+        ..Data::default()
+    }
+}
+
+fn monitor() -> MonitorPart {
+    MonitorPart {
+        id: ID.into(),
+        name: "api".into(),
+        kind: "http".into(),
+        target: Some("https://example.org/".into()),
+        labels: [].into(),
+    }
+}
+
+/// With quotes, which break a template that prints it unescaped.
+fn reason(status_code: Option<u16>) -> ReasonPart {
+    ReasonPart {
+        code: "http_status".into(),
+        text: "no \"ok\"".into(),
+        status_code,
+    }
+}
