@@ -153,7 +153,7 @@ fn full_minute(at: SystemTime) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(since / 60 * 60)
 }
 
-fn every_day() -> v1::HeartbeatSpec {
+pub(crate) fn every_day() -> v1::HeartbeatSpec {
     v1::HeartbeatSpec {
         schedule: Some(Schedule::Every(seconds(DAY_SECONDS))),
         ..Default::default()
@@ -177,7 +177,7 @@ fn seconds(seconds: i64) -> prost_types::Duration {
 }
 
 /// Saves heartbeats, each with a name and a specification; where their jobs ping.
-async fn add(
+pub(crate) async fn add(
     channel: Channel,
     token: &str,
     specs: impl Iterator<Item = (String, v1::HeartbeatSpec)>,

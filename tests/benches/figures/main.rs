@@ -14,6 +14,7 @@ mod heartbeats;
 mod pages;
 mod results;
 mod status_page;
+mod storms;
 mod summaries;
 mod system;
 mod uptime;
@@ -26,9 +27,10 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 10] = [
+    let figures: [(&str, fn()); 11] = [
         ("first", first::print),
         ("alerts", alerts::print),
+        ("storms", storms::print),
         ("checks", checks::print),
         ("results", results::print),
         ("apply", apply::print),

@@ -1,0 +1,177 @@
+//! Thousands of outages at once, each figure against a reference of the same run.
+//!
+//! The outages are jobs that report a failure: they reach the outbox like those of monitors, and no
+//! agent competes for the processors. `VIGILMON_BENCH_OUTAGES` sets their number.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use axum::extract::State;
+use axum::routing::post;
+use bytes::Bytes;
+use tokio::task::JoinSet;
+use vigilmon_common::notify::delivery::Limits;
+use vigilmon_tests::background::{Served, Shared, wait_for};
+use vigilmon_tests::slack::Slack;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::{api, given, heartbeats};
+
+const OUTAGES: u64 = 3_000;
+const CHANNELS: usize = 20;
+/// Of so many runs the median counts.
+const RUNS: usize = 3;
+const ALL_WITHIN: Duration = Duration::from_secs(300);
+
+/// Keeps each body and when it came, and does nothing else that would take time.
+type Sink = Served<Vec<(Instant, Bytes)>>;
+
+pub(crate) fn print() {
+    let outages = given("VIGILMON_BENCH_OUTAGES", OUTAGES) as usize;
+    println!("\nstorms, {outages} outages at once:");
+    requests(outages);
+
+    let mut times: [Vec<f64>; 3] = Default::default();
+    for _ in 0..RUNS {
+        let (without, bodies) = webhooks(outages, false);
+        times[0].push(without);
+        times[1].push(webhooks(outages, true).0);
+        times[2].push(bare_client(bodies));
+    }
+    let [without, with, bare] = times.map(|mut times| {
+        times.sort_by(f64::total_cmp);
+        times[RUNS / 2]
+    });
+    println!(
+        "  {CHANNELS} channels, one hanging: the others take {with:.2} s, {without:.2} s without it: \
+         {:.2} x   (target <= 1.1)",
+        with / without
+    );
+    let messages = (outages * (CHANNELS - 1)) as f64;
+    println!(
+        "  stored and delivered: {:.0}/s, a bare client {:.0}/s: {:.2}   (target >= 0.25)",
+        messages / without,
+        messages / bare,
+        bare / without
+    );
+}
+
+fn requests(outages: usize) {
+    let (up, sink, slack) = (Up::start(&Options::new()), sink(), Slack::start());
+    let cli = up.cli();
+    cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);
+    cli.ok(&["channel", "add", "hook", "--webhook", &url(&sink, "take")]);
+    fail_all(&up, outages);
+    last_of(&sink, outages);
+    wait::until_a_command_says("nothing waits for the chat", ALL_WITHIN, || {
+        cli.rows(&["channel", "deliveries", "team"])[0]["result"] == "sent"
+    });
+    let (chat, hook) = (slack.posts().len(), sink.lock().len());
+    println!(
+        "  requests: {chat} to a chat, {hook} to a webhook: 1/{}   (target <= 1/100)",
+        hook / chat
+    );
+}
+
+/// Seconds from the first failure to the last message of the channels that answer, and their bodies.
+fn webhooks(outages: usize, one_hangs: bool) -> (f64, Vec<Bytes>) {
+    let (up, sink) = (Up::start(&Options::new()), sink());
+    let paths = ["take"; CHANNELS - 1]
+        .into_iter()
+        .chain(one_hangs.then_some("hang"));
+    for (n, path) in paths.enumerate() {
+        up.cli().ok(&[
+            "channel",
+            "add",
+            &format!("c{n}"),
+            "--webhook",
+            &url(&sink, path),
+        ]);
+    }
+    let start = fail_all(&up, outages);
+    let took = last_of(&sink, outages * (CHANNELS - 1)) - start;
+    let bodies = sink.lock().drain(..).map(|(_, body)| body).collect();
+    (took.as_secs_f64(), bodies)
+}
+
+fn bare_client(bodies: Vec<Bytes>) -> f64 {
+    let sink = sink();
+    let start = post_all(
+        bodies
+            .into_iter()
+            .map(|body| (url(&sink, "take"), body))
+            .collect(),
+    );
+    start.elapsed().as_secs_f64()
+}
+
+/// Returns when the first one failed.
+fn fail_all(up: &Up, outages: usize) -> Instant {
+    let jobs = (0..outages).map(|n| (format!("job-{n}"), heartbeats::every_day()));
+    let paths =
+        wait_for(async { heartbeats::add(api::connect(up).await, &api::token(up), jobs).await });
+    post_all(
+        paths
+            .iter()
+            .map(|path| (up.url(&format!("{path}/fail")), Bytes::new()))
+            .collect(),
+    )
+}
+
+/// Posts as many at once as the notifier does; returns when it began.
+fn post_all(posts: Vec<(String, Bytes)>) -> Instant {
+    let client = reqwest::Client::builder()
+        .no_proxy()
+        .build()
+        .expect("a client can be made");
+    let posts = Arc::new(Mutex::new(posts));
+    let start = Instant::now();
+    let sender = |_| {
+        let (client, posts) = (client.clone(), Arc::clone(&posts));
+        let next = move || posts.lock().expect("no sender panics with it").pop();
+        async move {
+            while let Some((url, body)) = next() {
+                let answer = client.post(url).body(body).send().await;
+                let answer = answer.and_then(reqwest::Response::error_for_status);
+                answer
+                    .expect("it is taken")
+                    .bytes()
+                    .await
+                    .expect("the answer ends");
+            }
+        }
+    };
+    wait_for(async {
+        (0..Limits::default().in_all)
+            .map(sender)
+            .collect::<JoinSet<()>>()
+            .join_all()
+            .await
+    });
+    start
+}
+
+fn sink() -> Sink {
+    let take = async |State(taken): State<Shared<Vec<_>>>, body: Bytes| {
+        // A copy, so that the connection's whole buffer is not kept with it.
+        taken
+            .lock()
+            .push((Instant::now(), Bytes::copy_from_slice(&body)));
+    };
+    Served::start(
+        axum::Router::new()
+            .route("/take", post(take))
+            .route("/hang", post(std::future::pending::<()>)),
+    )
+}
+
+fn url(sink: &Sink, path: &str) -> String {
+    format!("http://{}/{path}", sink.address())
+}
+
+fn last_of(sink: &Sink, count: usize) -> Instant {
+    wait::until("all messages arrive", ALL_WITHIN, || {
+        sink.lock().get(count - 1).map(|(at, _)| *at)
+    })
+}
