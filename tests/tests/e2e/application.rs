@@ -120,7 +120,8 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
         assert!(text.contains("503 Service Unavailable"), "{text}");
         assert!(text.contains("of 3"), "how many regions agree: {text}");
     }
-    scene.let_slots_pass(4);
+    // Over ten seconds, or the recoveries would make a storm with these mails and come as a summary.
+    scene.let_slots_pass(12);
 
     mend_it(&mut applications.databases);
     let mended = Instant::now();

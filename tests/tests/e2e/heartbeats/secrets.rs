@@ -25,7 +25,6 @@ fn the_token_of_a_ping_is_in_no_log_no_message_no_export_and_on_no_page_of_a_vie
         let options = options.env("VIGILMON_SMTP_URL", &people.mail.url());
         options.env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
     });
-    people.are_told_by(&ward);
     let first = ward.add("job", &["--every", "1s"]);
     let second = ward.cli.ok(&["heartbeat", "rotate", "job"]);
     let key = ward.cli.ok(&["heartbeat", "key"]);
@@ -45,6 +44,10 @@ fn the_token_of_a_ping_is_in_no_log_no_message_no_export_and_on_no_page_of_a_vie
         let _ = send(Method::POST, url, "text/plain", &vec![b'x'; 2 << 20]);
         let _ = ask(Method::DELETE, url, &[]);
     }
+    // Only now: after so many failures and recoveries the miss would come in a summary.
+    people.are_told_by(&ward);
+    ping(&first);
+    ping(&format!("{first}/7"));
     ping(&first);
     let opened = ward.wait_for("incident.opened", "job");
 
