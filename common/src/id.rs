@@ -82,6 +82,8 @@ ids! {
     ChannelId;
     /// A route that picks channels.
     RouteId;
+    /// A silence.
+    SilenceId;
     /// A public status page.
     StatusPageId;
     /// A token, of the API or of agents.

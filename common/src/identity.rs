@@ -291,9 +291,10 @@ pub fn notification_key(
     };
     let hash = hash.number(u64::from(seq)).bytes(channel.as_bytes());
     let hash = match purpose {
-        Purpose::Notice => hash.text("notice"),
+        Purpose::Notice | Purpose::Held => hash.text("notice"),
         Purpose::Fallback(of) => hash.text("fallback").bytes(of.as_bytes()),
         Purpose::Step => hash.text("step"),
+        Purpose::Reminder(_) => hash.text("reminder"),
     };
     let digest = first_16(&hash.number(u64::from(n)).end());
     format!("msg_{:032x}", u128::from_be_bytes(digest))

@@ -32,6 +32,7 @@ pub mod scalar;
 pub mod schedule;
 pub mod server_names;
 pub mod session;
+pub mod silence;
 pub mod status_page;
 pub mod text;
 pub mod time;

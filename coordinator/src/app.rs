@@ -23,6 +23,7 @@ use crate::http::demo::Demo;
 use crate::options::Options;
 use crate::web_sessions::{self, Permissions, WebSessions};
 
+mod alive;
 mod election;
 mod embedded;
 mod listeners;

@@ -5,12 +5,14 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use ipnet::IpNet;
 use url::Url;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::Secret;
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 
@@ -96,6 +98,20 @@ pub struct Flags {
     /// A file of authorities, PEM, that are trusted for the mail relay too
     #[arg(long, value_name = "FILE", env = "VIGILMON_SMTP_CA_FILE")]
     pub smtp_ca_file: Option<PathBuf>,
+    /// Fetched as long as alerts work, for a watcher outside: a heartbeat's ping URL, say
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "VIGILMON_ALIVE_URL",
+        hide_env_values = true
+    )]
+    pub alive_url: Option<String>,
+    /// A file that holds that URL
+    #[arg(long, value_name = "FILE", env = "VIGILMON_ALIVE_URL_FILE")]
+    pub alive_url_file: Option<PathBuf>,
+    /// How often it is fetched [default: 1m]
+    #[arg(long, value_name = "DURATION", env = "VIGILMON_ALIVE_EVERY")]
+    pub alive_every: Option<String>,
     /// What is logged: a level, or target=level pairs [default: info]
     #[arg(long, value_name = "FILTER", env = "VIGILMON_LOG_FILTER")]
     pub log_filter: Option<String>,
@@ -182,8 +198,17 @@ pub struct Options {
     pub allow_net: Vec<IpNet>,
     /// The mail relay.
     pub smtp: Option<Smtp>,
+    /// The watcher outside.
+    pub alive: Option<Alive>,
     /// How many shard owners.
     pub owners: usize,
+}
+
+/// A URL that is fetched as long as alerts work.
+#[derive(Clone, Debug)]
+pub struct Alive {
+    pub url: Secret,
+    pub every: Duration,
 }
 
 impl Options {

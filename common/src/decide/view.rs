@@ -197,7 +197,7 @@ impl MonitorState {
         slow.max_by_key(|one| one.started)?.reason.as_ref()
     }
 
-    fn certificate_expires_at(&self) -> Option<Time> {
+    pub(super) fn certificate_expires_at(&self) -> Option<Time> {
         // An agent that is away has not seen a renewal.
         let connected = self.voters.iter().filter(|one| one.can_be_asked());
         connected

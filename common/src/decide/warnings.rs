@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::{Activity, Effect, MonitorState, Status};
 use crate::certificate::{self, Validity};
 use crate::duration;
-use crate::id::ChannelId;
+use crate::id::{ChannelId, WarningId};
 use crate::identity;
 use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
@@ -37,6 +37,27 @@ impl MonitorState {
             open.told.sort_unstable();
             open.told.dedup();
         }
+    }
+
+    /// The same of one that a silence had held back.
+    pub fn warned_late(&mut self, id: WarningId, channel: ChannelId) {
+        let open = self.durable.warned.degraded.as_mut();
+        if let Some(open) = open.filter(|open| open.id == id && !open.told.contains(&channel)) {
+            open.told.push(channel);
+        }
+    }
+
+    /// Whether a warning is still true: that of a certificate that ends at a time, else one of slow answers.
+    #[must_use]
+    pub fn still_warns(&self, (id, seq): (WarningId, u32), expires_at: Option<Time>) -> bool {
+        let slow = self.durable.warned.degraded.as_ref();
+        self.activity == Activity::Active
+            && match expires_at {
+                Some(warned_of) => self
+                    .certificate_expires_at()
+                    .is_none_or(|seen| seen <= warned_of),
+                None => slow.is_some_and(|open| (open.id, open.seq) == (id, seq)),
+            }
     }
 
     /// Warns of slow answers, or says that they are over.

@@ -230,12 +230,22 @@ impl Body {
         public_url: &str,
         now: Time,
     ) -> Option<Self> {
-        let mut data = data(incident, incident.last_scoped()?, public_url);
-        data.step = Some(step);
+        let mut body = Self::as_it_stands(event, incident, public_url, now)?;
+        body.data.step = Some(step);
+        Some(body)
+    }
+
+    /// The same of a reminder, and of a message that a silence held back.
+    pub(super) fn as_it_stands(
+        event: &str,
+        incident: &Incident,
+        public_url: &str,
+        now: Time,
+    ) -> Option<Self> {
         Some(Self {
             event: event.to_owned(),
             timestamp: now,
-            data,
+            data: data(incident, incident.last_scoped()?, public_url),
         })
     }
 

@@ -151,6 +151,8 @@ pub struct Route {
     pub to: Vec<ChannelId>,
     /// Who hears of it later, unless somebody takes it before.
     pub then: Vec<Step>,
+    /// How long after they were told its channels are first reminded.
+    pub remind: Option<Duration>,
     /// When it was first saved.
     pub created_at: Time,
     /// Grows with every save: the etag.

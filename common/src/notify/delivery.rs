@@ -132,6 +132,7 @@ impl Delivery {
                 }
             }
             Input::ClockSet(by_millis) => self.clock_set(by_millis, &mut step),
+            Input::SilenceEnded => self.waiting.hurry_silenced(now),
             Input::Tick => {}
         }
         self.copies_due(&mut step);
@@ -192,6 +193,8 @@ impl Delivery {
         self.copy_due = copies.map(|(at, id)| (at.moved(by_millis), id)).collect();
         self.queues.clock_set(by_millis);
         self.waiting.clock_set(by_millis);
+        // Silences end by the wall clock.
+        self.waiting.hurry_silenced(step.now);
         // Attempts are repeated soon enough; a step may wait for days, and over a restart.
         for row in self.waiting.unasked() {
             step.save(row.clone());
@@ -215,7 +218,10 @@ impl Delivery {
                 self.wait_for_step(row, step);
             } else if row.state == RowState::Pending {
                 self.admit(row, step);
-            } else if row.purpose == Purpose::Step {
+            } else if matches!(
+                row.purpose,
+                Purpose::Step | Purpose::Held | Purpose::Reminder(_)
+            ) {
                 self.withdrawn(row, step);
             } else {
                 self.settled.insert(row.id);

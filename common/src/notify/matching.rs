@@ -1,5 +1,5 @@
 //! Which channels the configuration picks for an incident, by which route, and what keeps a route
-//! from it: the one place that compares routes with incidents.
+//! from it: the one place that compares routes and silences with incidents.
 //!
 //! Planning asks it what is sent ([`crate::notify::plan`], [`crate::notify::steps`]), and people
 //! ask it why ([`crate::notify::explain`]): both get the same answer.
@@ -17,9 +17,11 @@ use std::time::Duration;
 use crate::id::ChannelId;
 use crate::incident::{Incident, NotifiedChannel, Scope, Subject};
 use crate::monitor::Severity;
-use crate::name::is_same;
+use crate::name::{Name, is_same};
 use crate::notify::channel::{Route, event};
 use crate::notify::routing::Routing;
+use crate::silence::Silence;
+use crate::time::Time;
 
 /// What routes compare: an incident as it stands, or one that might be.
 #[derive(Clone, Copy, Debug)]
@@ -140,12 +142,29 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
     if !scope_fits {
         found.push(Mismatch::Scope);
     }
-    if !route.severity.is_empty() && !route.severity.contains(&case.severity) {
+    found.extend(differences(
+        &route.severity,
+        &route.monitors,
+        &route.labels,
+        case,
+    ));
+    found
+}
+
+/// The same of the matchers that routes and silences share.
+fn differences<'a>(
+    severity: &[Severity],
+    monitors: &[Name],
+    labels: &'a BTreeMap<String, String>,
+    case: &Case<'_>,
+) -> Vec<Mismatch<'a>> {
+    let mut found = Vec::new();
+    if !severity.is_empty() && !severity.contains(&case.severity) {
         found.push(Mismatch::Severity);
     }
-    let monitor_fits = route.monitors.is_empty()
+    let monitor_fits = monitors.is_empty()
         || match case.about {
-            About::Monitor { name, .. } => route.monitors.iter().any(|m| m.as_str() == name),
+            About::Monitor { name, .. } => monitors.iter().any(|m| m.as_str() == name),
             About::System => false,
         };
     if !monitor_fits {
@@ -155,9 +174,97 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
         About::Monitor { labels, .. } => labels.get(key).is_some_and(|v| is_same(v, value)),
         About::System => false,
     };
-    let missing = route.labels.iter().filter(|(key, value)| !has(key, value));
+    let missing = labels.iter().filter(|(key, value)| !has(key, value));
     found.extend(missing.map(|(key, value)| Mismatch::Label(key, value)));
     found
+}
+
+/// A silence that holds.
+#[derive(Clone, Copy, Debug)]
+pub struct Silenced<'a> {
+    /// Which.
+    pub silence: &'a Silence,
+    /// The end of its window.
+    pub until: Time,
+}
+
+/// The silences that hold for a case at a time, on whichever channels. System incidents have none.
+pub fn silences<'a>(
+    case: &Case<'_>,
+    routing: &'a Routing,
+    at: Time,
+) -> impl Iterator<Item = Silenced<'a>> {
+    let matching = routing
+        .silences
+        .iter()
+        .filter(|one| silence_takes(one, case));
+    matching.filter_map(move |silence| {
+        Some(Silenced {
+            silence,
+            until: silence.holds_until(at)?,
+        })
+    })
+}
+
+/// Of those that hold on a channel, or with `None` on all channels, the one that ends last.
+#[must_use]
+pub fn silenced<'a>(
+    case: &Case<'_>,
+    channel: Option<ChannelId>,
+    routing: &'a Routing,
+    at: Time,
+) -> Option<Silenced<'a>> {
+    let covers = |one: &Silenced<'_>| {
+        let channels = &one.silence.channels;
+        channels.is_empty() || channel.is_some_and(|channel| channels.contains(&channel))
+    };
+    silences(case, routing, at)
+        .filter(covers)
+        .max_by_key(|one| one.until)
+}
+
+/// Whether a silence matches messages of a monitor: those of its severity, or the lesser ones.
+#[must_use]
+pub fn concerns(
+    silence: &Silence,
+    name: &Name,
+    labels: &BTreeMap<String, String>,
+    severity: Severity,
+) -> bool {
+    let about = About::Monitor {
+        name: name.as_str(),
+        labels,
+    };
+    let case = |severity| Case {
+        severity,
+        scope: Scope::Global,
+        about,
+        warning: None,
+    };
+    [severity, severity.lower()]
+        .into_iter()
+        .any(|severity| silence_takes(silence, &case(severity)))
+}
+
+fn silence_takes(silence: &Silence, case: &Case<'_>) -> bool {
+    matches!(case.about, About::Monitor { .. })
+        && differences(&silence.severity, &silence.monitors, &silence.labels, case).is_empty()
+}
+
+/// How soon a channel is first reminded of a case, by the routes that lead there at once or by a step.
+pub(super) fn reminds_after(
+    case: &Case<'_>,
+    channel: ChannelId,
+    routing: &Routing,
+) -> Option<Duration> {
+    let leads_there = |route: &&Route| {
+        route.to.contains(&channel) || route.then.iter().any(|step| step.to.contains(&channel))
+    };
+    let soonest = taking(case, routing)
+        .filter(leads_there)
+        .filter_map(|route| route.remind)
+        .min();
+    soonest.filter(|_| matches!(case.about, About::Monitor { .. }))
 }
 
 /// Every channel that hears of a case at once, with who picks it; a channel comes as often as it

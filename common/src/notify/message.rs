@@ -71,6 +71,18 @@ impl Message {
             },
             _ => of_test(body.timestamp),
         };
+        if body.event == super::reminders::EVENT
+            && let Some(incident) = &data.incident
+            && let Some((word, what)) = message.title.split_once(": ")
+        {
+            let word = if incident.scope == "regional" {
+                word
+            } else {
+                "DOWN"
+            };
+            let lasted = span(body.timestamp.since(incident.started_at));
+            message.title = format!("STILL {word}: {what}, for {lasted}");
+        }
         if let Some(step) = &data.step {
             let after = duration::format(step.after_seconds.0);
             let why = format!("nobody took it within {after} (route {})", step.route);

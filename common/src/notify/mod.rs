@@ -5,7 +5,8 @@
 //! rendered, in the form that its [`service`] takes; [`delivery`] decides when which row is tried,
 //! and what follows from its answer. Who hears of it later when nobody takes it is decided by [`steps`];
 //! [`explain`] says who would hear, and why, and [`unheard`] of what nobody would. Who is told of what
-//! is no outage yet is decided by [`warnings`]. Sockets and stores are the coordinator's.
+//! is no outage yet is decided by [`warnings`], what waits in a silence by [`silenced`], what is said again by
+//! [`reminders`]. Sockets and stores are the coordinator's.
 
 pub mod ack;
 pub mod body;
@@ -18,10 +19,12 @@ pub mod marker;
 pub mod matching;
 pub mod message;
 pub mod plan;
+pub mod reminders;
 pub mod route;
 pub mod routing;
 pub mod row;
 pub mod service;
+pub mod silenced;
 pub mod steps;
 pub mod template;
 pub mod unheard;

@@ -14,7 +14,8 @@
 //! - System incidents go by routes that name `system`; without such a route to every channel, but
 //!   never to the channel whose own failure they tell.
 //! - A channel gets a transition once, however many routes pick it.
-//! - A transition that changes the scope also makes the rows of the steps ([`steps`]): they wait.
+//! - A transition that changes the scope also makes the rows of the steps ([`steps`]) and the
+//!   [`reminders`]: they wait. So does what is [`silenced`].
 //!
 //! # What this module does not do
 //! It sends nothing and knows no attempts: [`crate::notify::delivery`] does. That widening voids
@@ -30,7 +31,7 @@ use crate::notify::channel::event;
 use crate::notify::matching::{Case, asks_for, extended, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::steps;
+use crate::notify::{matching, reminders, silenced, steps};
 use crate::time::Time;
 
 /// The rows that an incident's last transition makes; `incident.told` is brought up to date.
@@ -50,6 +51,7 @@ pub fn plan(
     if kind == TransitionKind::Commented && !incident.is_open() {
         return Vec::new();
     }
+    let told_before = incident.told.clone();
     widen_circle(incident, kind, notify, routing);
     let mut messages: Vec<(ChannelId, &'static str)> = Vec::new();
     let is_system = matches!(incident.subject, Subject::System(_));
@@ -77,8 +79,61 @@ pub fn plan(
         Some(row)
     };
     let mut rows: Vec<Row> = messages.into_iter().filter_map(row).collect();
-    rows.extend(steps::begin(incident, kind, routing, now, ids));
+    for row in &mut rows {
+        apply_silences(row, incident, kind, &told_before, routing, now);
+    }
+    // A held row stands for the step and the reminder of its channel.
+    let held: BTreeSet<ChannelId> = rows
+        .iter()
+        .filter(|row| row.is_waiting())
+        .map(|row| row.channel)
+        .collect();
+    let mut later = steps::begin(incident, kind, routing, now, ids);
+    let told = incident
+        .told
+        .iter()
+        .filter(|told| told.opened && kind.sets_scope());
+    later.extend(
+        told.filter_map(|told| reminders::plan(1, told.channel, incident, routing, now, ids)),
+    );
+    rows.extend(later.into_iter().filter(|row| !held.contains(&row.channel)));
     rows
+}
+
+/// Holds or suppresses a new row by the table of [`silenced`].
+fn apply_silences(
+    row: &mut Row,
+    incident: &mut Incident,
+    kind: TransitionKind,
+    told_before: &[NotifiedChannel],
+    routing: &Routing,
+    now: Time,
+) {
+    let is_relief = matches!(
+        kind,
+        TransitionKind::Acknowledged | TransitionKind::Resolved
+    );
+    if is_relief && steps::is_told(incident, row.channel) {
+        return;
+    }
+    let silence_of = |channel| matching::silenced(&Case::of(incident), Some(channel), routing, now);
+    row.fallback = row.fallback.filter(|to| silence_of(*to).is_none());
+    let Some(by) = silence_of(row.channel) else {
+        return;
+    };
+    *row = silenced::hold(row.clone(), by);
+    if row.event == "incident.opened" {
+        // It was not told after all.
+        incident.told.retain(|told| told.channel != row.channel);
+        incident.told.extend(
+            told_before
+                .iter()
+                .find(|told| told.channel == row.channel)
+                .cloned(),
+        );
+    } else if kind != TransitionKind::Widened {
+        *row = silenced::withdraw(row.clone(), "such a message is not sent later");
+    }
 }
 
 /// The row of a `channel test`; `nonce` tells tests apart.
@@ -181,7 +236,7 @@ fn event_for(
 
 /// The channels that the configuration picks for an incident as it stands, each with the events
 /// that it asks for; an empty list means all.
-fn picked(
+pub(super) fn picked(
     incident: &Incident,
     notify: &[ChannelId],
     routing: &Routing,

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::channel::{Route, Step, event};
-use super::steps;
+use super::{reminders, steps};
+use crate::duration;
 use crate::id::{ChannelId, RouteId};
 use crate::incident::Scope;
 use crate::monitor::Severity;
@@ -31,6 +32,8 @@ pub struct RouteDraft {
     pub to: Vec<String>,
     /// Who hears of it later, in the order of time.
     pub then: Vec<StepDraft>,
+    /// When the first reminder comes; zero, like none: never.
+    pub remind: Option<Duration>,
 }
 
 /// A step of a route as a user gives it.
@@ -67,6 +70,16 @@ impl RouteDraft {
             );
         }
         let severity = words::<Severity>("severity", &self.severity, &mut problems);
+        let remind = self.remind.filter(|after| !after.is_zero());
+        if let Some(after) = remind
+            && !(steps::AFTER_MIN..=reminders::APART_MAX).contains(&after)
+        {
+            problems.add(
+                "remind",
+                format!("a reminder after {}", duration::format(after)),
+                "use 1s to 1d, or 0s for none",
+            );
+        }
         let scopes = words::<Scope>("scope", &self.scopes, &mut problems);
         for event in self
             .events
@@ -96,6 +109,7 @@ impl RouteDraft {
             scopes,
             to,
             then,
+            remind,
             created_at: Time::EPOCH,
             version: 0,
         })
@@ -122,7 +136,7 @@ impl RouteDraft {
     }
 }
 
-fn words<T>(field: &str, given: &[String], problems: &mut Problems) -> Vec<T>
+pub(crate) fn words<T>(field: &str, given: &[String], problems: &mut Problems) -> Vec<T>
 where
     T: std::str::FromStr<Err = InvalidWord>,
 {
@@ -136,7 +150,11 @@ where
     found
 }
 
-fn monitors(given: &[String], names: &impl RouteNames, problems: &mut Problems) -> Vec<Name> {
+pub(crate) fn monitors(
+    given: &[String],
+    names: &impl RouteNames,
+    problems: &mut Problems,
+) -> Vec<Name> {
     let mut found = Vec::new();
     for reference in given {
         match names.monitor(reference) {
@@ -151,7 +169,7 @@ fn monitors(given: &[String], names: &impl RouteNames, problems: &mut Problems) 
     found
 }
 
-fn channels(
+pub(crate) fn channels(
     field: &str,
     given: &[String],
     names: &impl RouteNames,

@@ -8,6 +8,7 @@ use crate::name::Region;
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, Route};
 use crate::outcome::ReasonCode;
+use crate::silence::Silence;
 
 /// What of the configuration a notification is decided on, as it stands now.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -16,6 +17,8 @@ pub struct Routing {
     pub channels: BTreeMap<ChannelId, Channel>,
     /// Every route of the project.
     pub routes: BTreeMap<RouteId, Route>,
+    /// Every silence that is kept, oldest first.
+    pub silences: Vec<Silence>,
     /// Display names of regions that the operator set; the others follow from the region's id.
     pub region_names: BTreeMap<Region, String>,
     /// The coordinator's address for people, for links.

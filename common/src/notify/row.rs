@@ -44,7 +44,7 @@ pub struct Row {
     pub fell_back: bool,
     /// When the first of its attempts failed.
     pub first_failed_at: Option<Time>,
-    /// What the last attempt met; empty before the first.
+    /// What the last attempt met; empty before the first. Of a row that waits: the silence that holds it.
     pub last_error: String,
     /// Which of the channel's receivers it goes to.
     pub recipients: Recipients,
@@ -92,11 +92,21 @@ impl Row {
         }
     }
 
-    /// Whether this is a step whose time has not come: it is not tried, its incident's owner
-    /// decides on it when it is due.
+    /// Whether its time has not come: it is not tried, the owner of its subject decides on it when it is due.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
-        self.purpose == Purpose::Step && self.body.is_empty() && self.state == RowState::Pending
+        let waits = match self.purpose {
+            Purpose::Held => true,
+            Purpose::Step | Purpose::Reminder(_) => self.body.is_empty(),
+            Purpose::Notice | Purpose::Fallback(_) => false,
+        };
+        waits && self.state == RowState::Pending
+    }
+
+    /// Whether it waits because of a silence.
+    #[must_use]
+    pub fn is_silenced(&self) -> bool {
+        self.is_waiting() && !self.last_error.is_empty()
     }
 }
 
@@ -120,6 +130,10 @@ pub enum Purpose {
     Fallback(ChannelId),
     /// The incident, to somebody who hears of it later because nobody has taken it.
     Step,
+    /// A notice that a silence holds back.
+    Held,
+    /// The nth reminder, from 1.
+    Reminder(u32),
 }
 
 /// Where a row stands. All but `Pending` are settled.

@@ -28,9 +28,10 @@ use crate::incident::{
 };
 use crate::notify::body::{Body, Seconds, StepPart};
 use crate::notify::channel::{Step, event};
-use crate::notify::matching::{About, Case, StepPick, asks_for, extended, joined, steps};
+use crate::notify::matching::{About, Case, StepPick, asks_for, extended, joined, silenced, steps};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
+use crate::notify::silenced::{later, put_off, release};
 use crate::problem::Problems;
 use crate::time::Time;
 
@@ -164,15 +165,21 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     let (Some(begun), Some(wanted)) = (beginning(incident), wanted) else {
         return withdraw(row, NO_ROUTE);
     };
-    let due = begun.at + wanted.first.after;
+    let case = Case::of(incident);
+    if let Some(by) = silenced(&case, Some(row.channel), routing, now) {
+        return put_off(row, by);
+    }
+    // Nobody can take what nobody was told of: steps count from the end of a silence of all channels.
+    let mut from = begun.at;
+    while from <= now
+        && let Some(by) = silenced(&case, None, routing, from)
+    {
+        from = by.until;
+    }
+    let due = from + wanted.first.after;
     if due > now {
-        // Another time than before, also where a clock was set back: by it the outbox tells the
-        // answer from the row as it was.
-        row.next_at = match row.next_at == due {
-            true => due + Duration::from_millis(1),
-            false => due,
-        };
-        return row;
+        row.last_error.clear();
+        return later(row, due);
     }
     let part = StepPart {
         route: wanted.first.route.name.as_str().to_owned(),
@@ -184,14 +191,21 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
         return withdraw(row, NO_ROUTE);
     };
     tell(incident, row.channel, wanted.events);
-    row.fallback = routing
-        .fallback(row.channel)
-        .filter(|f| !is_told(incident, *f));
-    row.body = body.to_json();
-    row.region_names = routing.names_in(&body);
-    row.created_at = now;
-    row.next_at = now;
-    row
+    row.fallback = fallback(incident, row.channel, routing, now);
+    release(row, &body, routing, now)
+}
+
+/// Who gets a copy of what a channel is told late: nobody who knows, and nobody who is silenced.
+pub(super) fn fallback(
+    incident: &Incident,
+    of: ChannelId,
+    routing: &Routing,
+    now: Time,
+) -> Option<ChannelId> {
+    let is_silenced = |to| silenced(&Case::of(incident), Some(to), routing, now).is_some();
+    routing
+        .fallback(of)
+        .filter(|to| !is_told(incident, *to) && !is_silenced(*to))
 }
 
 /// The row, not to be sent, and why.
@@ -232,7 +246,7 @@ fn still_wanted<'a>(incident: &Incident, routing: &'a Routing) -> BTreeMap<Chann
     })
 }
 
-fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
+pub(super) fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
     match incident.told.iter_mut().find(|t| t.channel == channel) {
         Some(told) => {
             told.events = extended(told, &events);
@@ -247,7 +261,7 @@ fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
 }
 
 /// Whether a channel was told of the beginning, or follows without one, as its route wants.
-fn is_told(incident: &Incident, channel: ChannelId) -> bool {
+pub(super) fn is_told(incident: &Incident, channel: ChannelId) -> bool {
     let mut told = incident.told.iter().filter(|t| t.channel == channel);
     told.any(|t| {
         let follows = asks_for(&t.events, event::UPDATED) && !asks_for(&t.events, event::OPENED);

@@ -48,6 +48,7 @@ pub(super) fn route(n: u8, to: &[u8]) -> Route {
         scopes: Vec::new(),
         to: to.iter().copied().map(channel_id).collect(),
         then: Vec::new(),
+        remind: None,
         created_at: Time::EPOCH,
         version: 1,
     }
@@ -65,6 +66,7 @@ pub(super) fn then(mut route: Route, steps: &[(u64, &[u8])]) -> Route {
 
 pub(super) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
     Routing {
+        silences: Vec::new(),
         channels: channels
             .iter()
             .map(|n| (channel_id(*n), channel(*n)))

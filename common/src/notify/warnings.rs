@@ -8,14 +8,19 @@
 //! - Steps know nothing of warnings: nobody has to acknowledge them.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use crate::id::ChannelId;
+use crate::decide::MonitorState;
+use crate::id::{ChannelId, MonitorId};
 use crate::identity::notification_key;
 use crate::incident::Scope;
+use crate::monitor::MonitorSpec;
 use crate::notify::body::Body;
-use crate::notify::matching::{About, Case, asks_for, picks};
+use crate::notify::matching::{About, Case, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::silenced::{hold, later, put_off, release, withdraw};
+use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
 
 /// The rows that a warning makes. `notify` is the monitor's own list, `ids` gives each row its number,
@@ -27,7 +32,10 @@ pub fn plan(
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<Row> {
     let mut channels: BTreeSet<ChannelId> = warning.told.iter().copied().collect();
-    if !matches!(warning.about, WarningAbout::DegradedCleared { .. }) {
+    let is_end = matches!(warning.about, WarningAbout::DegradedCleared { .. });
+    let silence_of =
+        |channel| silenced(&case(warning), Some(channel), routing, warning.at).filter(|_| !is_end);
+    if !is_end {
         channels.extend(picked(warning, notify, routing));
     }
     channels.retain(|channel| routing.channels.contains_key(channel));
@@ -38,27 +46,87 @@ pub fn plan(
         let (seq, purpose) = (warning.seq, Purpose::Notice);
         let key = notification_key(routing.epoch, &subject, seq, channel, purpose, 0);
         let fallback = routing.fallback(channel);
-        Row {
+        let row = Row {
             event: body.event.clone(),
             body: json.clone(),
-            fallback: fallback.filter(|to| !channels.contains(to)),
+            fallback: fallback.filter(|to| !channels.contains(to) && silence_of(*to).is_none()),
             ..Row::new(ids(), key, (subject.clone(), seq), channel, warning.at)
+        };
+        match silence_of(channel) {
+            Some(by) => hold(row, by),
+            None => row,
         }
     };
     channels.iter().map(row).collect()
 }
 
-fn picked(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
-    let word = warning.about.route_word();
+/// The monitor that a warning's row is about.
+#[must_use]
+pub fn monitor_of(row: &Row) -> Option<MonitorId> {
+    Body::from_json(&row.body)
+        .ok()?
+        .data
+        .monitor?
+        .id
+        .parse()
+        .ok()
+}
+
+/// Decides on a held warning; the state of its monitor notes who is told.
+#[must_use]
+pub fn fire(
+    row: Row,
+    monitor: &MonitorSpec,
+    state: &mut MonitorState,
+    routing: &Routing,
+    now: Time,
+) -> Row {
+    let (&RowSubject::Warning(id), Ok(body)) = (&row.subject, Body::from_json(&row.body)) else {
+        return withdraw(row, "it cannot be read");
+    };
+    let warning = body.data.warning.as_ref();
+    let expires_at = warning.and_then(|warning| warning.expires_at);
+    if !state.still_warns((id, row.seq), expires_at) {
+        return withdraw(row, "it is no longer true");
+    }
+    // An incident says more than slow answers.
+    if expires_at.is_none() && state.incident().is_some() {
+        return later(row, now + Duration::from_mins(1));
+    }
+    let severity = warning.and_then(|warning| warning.severity.parse().ok());
     let case = Case {
+        severity: severity.unwrap_or(monitor.severity),
+        scope: Scope::Global,
+        about: About::Monitor {
+            name: monitor.name.as_str(),
+            labels: &monitor.labels,
+        },
+        warning: None,
+    };
+    match silenced(&case, Some(row.channel), routing, now) {
+        Some(by) => put_off(row, by),
+        None => {
+            state.warned_late(id, row.channel);
+            release(row, &body, routing, now)
+        }
+    }
+}
+
+fn case(warning: &Warning) -> Case<'_> {
+    Case {
         severity: warning.severity,
         scope: Scope::Global,
         about: About::Monitor {
             name: &warning.monitor.name,
             labels: &warning.monitor.labels,
         },
-        warning: Some(word),
-    };
+        warning: Some(warning.about.route_word()),
+    }
+}
+
+fn picked(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
+    let word = warning.about.route_word();
+    let case = case(warning);
     let picks = picks(&case, notify, routing).into_iter();
     let asking = picks.filter(|(_, picker)| asks_for(picker.events(), word));
     asking.map(|(channel, _)| channel).collect()

@@ -23,6 +23,7 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 use vigilmon_proto::v1::sign_in_service_client::SignInServiceClient;
+use vigilmon_proto::v1::silence_service_client::SilenceServiceClient;
 use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
 use vigilmon_proto::v1::token_service_client::TokenServiceClient;
 use vigilmon_runtime::tls::{NAME_REMEDY, PLAIN_REMEDY, is_plain, refused_name};
@@ -83,6 +84,7 @@ services! {
     channels: ChannelServiceClient,
     configuration: ConfigServiceClient,
     routes: RouteServiceClient,
+    silences: SilenceServiceClient,
     status_pages: StatusPageServiceClient,
     fleet: FleetServiceClient,
     tokens: TokenServiceClient,

@@ -188,6 +188,10 @@ impl Term {
         process
             .dispatcher
             .set_role(Role::Leader(Arc::new(services)));
+        if let Some(alive) = process.options.alive.clone() {
+            let run = super::alive::run(alive, engine.clone(), self.streams.stop_token());
+            self.streams.spawn("alive URL", Policy::Critical, run);
+        }
         let ca = keys.authority.pem().to_owned();
         process.leading.send_replace(Some(Leading {
             engine,

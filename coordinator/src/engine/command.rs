@@ -90,6 +90,7 @@ pub enum Object {
     Delivery,
     /// A route.
     Route,
+    Silence,
     /// A status page.
     StatusPage,
     /// A post on a status page.
@@ -118,6 +119,7 @@ impl Object {
             Self::Channel => "channel",
             Self::Delivery => "delivery",
             Self::Route => "route",
+            Self::Silence => "silence",
             Self::StatusPage => "status page",
             Self::Post => "post",
             Self::Region => "region",

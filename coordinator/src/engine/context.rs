@@ -33,6 +33,9 @@ pub trait Notifier: Send + Sync {
     /// A channel was saved: what it is, or whether it is enabled, may have changed. Must not block.
     fn channel_changed(&self, channel: &Channel);
 
+    /// A silence may have ended early. Must not block.
+    fn silence_ended(&self) {}
+
     /// What waits for a channel, the row that is due first in front; `None` when the notifier does
     /// not answer.
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>>;

@@ -5,7 +5,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::row::{Row, RowSubject};
-use vigilmon_common::notify::steps;
+use vigilmon_common::notify::{silenced, warnings};
 
 use super::context::Notifier;
 use super::fleet;
@@ -22,6 +22,10 @@ impl Notifier for Sender {
 
     fn channel_changed(&self, channel: &Channel) {
         self.channel_saved(channel.id);
+    }
+
+    fn silence_ended(&self) {
+        Sender::silence_ended(self);
     }
 
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
@@ -62,6 +66,16 @@ impl Channels for Handle {
     }
 
     async fn step_due(&self, row: Row) {
+        if matches!(row.subject, RowSubject::Warning(_))
+            && let Some(monitor) = warnings::monitor_of(&row)
+        {
+            let row = Box::new(row);
+            let _ = self
+                .owner(monitor)
+                .send(ShardMessage::StepDue { monitor, row })
+                .await;
+            return;
+        }
         let incident = match &row.subject {
             RowSubject::Incident(id) => self.incident(*id).ok(),
             RowSubject::Warning(_) | RowSubject::Test(_) => None,
@@ -86,10 +100,7 @@ impl Channels for Handle {
                 let _ = self.fleet.send(command).await;
             }
             // Of an incident that the janitor took away nobody decides anything any more.
-            None => self
-                .context
-                .notifier
-                .added(vec![steps::withdraw(*row, steps::OVER)]),
+            None => self.context.notifier.added(vec![silenced::over(*row)]),
         }
     }
 }

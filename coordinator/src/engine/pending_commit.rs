@@ -3,14 +3,16 @@
 //! over.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{ActionKind, Incident, Refusal};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Row, RowState, RowSubject};
-use vigilmon_common::notify::{steps, warnings};
+use vigilmon_common::notify::{silenced, warnings};
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::Warning;
 use vigilmon_runtime::fault;
@@ -36,6 +38,8 @@ pub(crate) struct PendingCommit {
     pub(crate) replies: Vec<Box<dyn FnOnce() + Send>>,
     /// Whether something changed that a page may show.
     pub(crate) seen: bool,
+    /// The routing when the first message was decided on.
+    first_routing: Option<Arc<Routing>>,
 }
 
 /// How some of `all` stand, or every one.
@@ -52,6 +56,14 @@ pub(crate) fn views<T, V>(
 }
 
 impl PendingCommit {
+    /// What messages are decided by now.
+    pub(crate) fn routing(&mut self, context: &EngineContext) -> Arc<Routing> {
+        let routing = context.routing.load_full();
+        self.first_routing
+            .get_or_insert_with(|| Arc::clone(&routing));
+        routing
+    }
+
     /// An incident made a transition: who is told, the event, the log line. Returns it as it is
     /// committed, for the state that owns it.
     pub(crate) fn transition(
@@ -67,7 +79,7 @@ impl PendingCommit {
         if let Some(before) = before.filter(|before| before.id == incident.id) {
             incident.told.clone_from(&before.told);
         }
-        let directory = context.routing.load();
+        let directory = self.routing(context);
         let mut next = || context.rows.next();
         let rows = plan(&mut incident, notify, &directory, now, &mut next);
         log_transition(&incident, &rows);
@@ -85,7 +97,7 @@ impl PendingCommit {
         (id, notify): (MonitorId, &[ChannelId]),
         warning: &Warning,
     ) -> Vec<ChannelId> {
-        let routing = context.routing.load();
+        let routing = self.routing(context);
         let mut next = || context.rows.next();
         let rows = warnings::plan(warning, notify, &routing, &mut next);
         tracing::info!(
@@ -97,7 +109,11 @@ impl PendingCommit {
         );
         let body = Body::of_warning(warning, &routing.public_url);
         self.changes.push(events::change(body));
-        let told = rows.iter().map(|row| row.channel).collect();
+        let told = rows
+            .iter()
+            .filter(|row| !row.is_waiting())
+            .map(|row| row.channel)
+            .collect();
         self.rows.extend(rows);
         self.save.insert(id);
         self.seen = true;
@@ -138,7 +154,7 @@ impl PendingCommit {
             .push(Box::new(move || drop(reply.send(answer))));
     }
 
-    /// Decides on a step as its incident stands, `open`, and returns the incident, for the state
+    /// Decides on a row that has waited as its incident stands, `open`, and returns the incident, for the state
     /// that owns it. Acknowledgements come by the same mailbox: either is committed before the other
     /// is looked at.
     pub(crate) fn step(
@@ -146,17 +162,21 @@ impl PendingCommit {
         context: &EngineContext,
         row: Row,
         open: Option<&Incident>,
+        notify: &[ChannelId],
         now: Time,
     ) -> Option<&Incident> {
         let open = open.filter(|open| row.subject == RowSubject::Incident(open.id));
         let Some(open) = open else {
-            self.row(steps::withdraw(row, steps::OVER));
+            self.row(silenced::over(row));
             return None;
         };
         let mut incident = open.clone();
-        let directory = context.routing.load();
-        let row = steps::fire(row, &mut incident, &directory, now);
-        self.row(row);
+        let directory = self.routing(context);
+        let rows = silenced::decide(row, &mut incident, notify, &directory, now, &mut || {
+            context.rows.next()
+        });
+        rows.first().into_iter().for_each(log_step);
+        self.rows.extend(rows);
         Some(self.put(incident))
     }
 
@@ -217,7 +237,16 @@ impl PendingCommit {
         }
         show();
         if !self.rows.is_empty() {
+            let any_silenced = self.rows.iter().any(Row::is_silenced);
             context.notifier.added(self.rows);
+            // A silence that was ended during the commit has not found these rows.
+            if any_silenced
+                && self
+                    .first_routing
+                    .is_some_and(|first| !Arc::ptr_eq(&first, &context.routing.load()))
+            {
+                context.notifier.silence_ended();
+            }
         }
         for reply in self.replies {
             reply();
@@ -264,15 +293,15 @@ fn log_transition(incident: &Incident, rows: &[Row]) {
 
 /// Says what became of a step whose time had come.
 fn log_step(row: &Row) {
-    let (channel, key) = (&row.channel, &row.key);
+    let (channel, key, purpose) = (&row.channel, &row.key, row.purpose);
     match &row.state {
         RowState::Suppressed(reason) => {
-            tracing::info!(%channel, key, reason, "step not sent");
+            tracing::info!(%channel, key, ?purpose, reason, "step not sent");
         }
         _ if row.is_waiting() => {
             let to = row.next_at.to_rfc3339();
-            tracing::info!(%channel, key, to, "step put off");
+            tracing::info!(%channel, key, ?purpose, to, "step put off");
         }
-        _ => tracing::info!(%channel, key, "step sent on its way"),
+        _ => tracing::info!(%channel, key, ?purpose, "step sent on its way"),
     }
 }

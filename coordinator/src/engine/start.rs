@@ -161,6 +161,7 @@ fn environment(
         routing: Arc::new(ArcSwap::from_pointee(Routing {
             channels: state.channels.clone(),
             routes: state.routes.clone(),
+            silences: state.silences.values().cloned().collect(),
             region_names,
             public_url: options.public_url.clone(),
             epoch: state.epoch,

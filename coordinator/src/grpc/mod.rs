@@ -41,6 +41,7 @@ use vigilmon_proto::v1::monitor_service_server::MonitorServiceServer;
 use vigilmon_proto::v1::result_service_server::ResultServiceServer;
 use vigilmon_proto::v1::route_service_server::RouteServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
+use vigilmon_proto::v1::silence_service_server::SilenceServiceServer;
 use vigilmon_proto::v1::status_page_service_server::StatusPageServiceServer;
 use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 
@@ -68,6 +69,7 @@ mod page;
 mod results;
 mod route;
 mod sign_in;
+mod silence;
 mod status_page;
 mod token;
 mod unheard;
@@ -189,6 +191,7 @@ pub(crate) async fn router(
         .add_service(bounded!(IncidentServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
         .add_service(bounded!(RouteServiceServer, api.clone()))
+        .add_service(bounded!(SilenceServiceServer, api.clone()))
         .add_service(bounded!(StatusPageServiceServer, api.clone()))
         .add_service(
             bounded!(ConfigServiceServer, api.clone()).max_decoding_message_size(CONFIGURATION_MAX),

@@ -172,9 +172,10 @@ fn masked(mut stored: v1::Route, given: v1::Route, paths: &[String]) -> Result<v
             "events" => stored.events.clone_from(&given.events),
             "scopes" => stored.scopes.clone_from(&given.scopes),
             "to" => stored.to.clone_from(&given.to),
+            "remind" => stored.remind = given.remind,
             "then" => stored.then.clone_from(&given.then),
             _ => {
-                let remedy = "name, severities, labels, monitors, events, scopes, to, then";
+                let remedy = "name, severities, labels, monitors, events, scopes, to, then, remind";
                 return Err(error::invalid_field(
                     "update_mask",
                     "names no field",

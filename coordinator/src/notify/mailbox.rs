@@ -34,6 +34,7 @@ pub struct Mailbox {
 pub(super) enum Event {
     Added(Vec<Row>),
     ChannelSaved(ChannelId),
+    SilenceEnded,
     /// Somebody asks what waits for a channel.
     Waiting(ChannelId, oneshot::Sender<Vec<Waiting>>),
 }
@@ -76,6 +77,11 @@ impl Sender {
         if !self.missed.any.load(Ordering::Acquire) {
             self.send(Event::Added(rows));
         }
+    }
+
+    /// A silence may have ended early.
+    pub fn silence_ended(&self) {
+        self.send(Event::SilenceEnded);
     }
 
     /// This channel was saved.

@@ -79,7 +79,10 @@ fn refusals(answer: &Answer) -> Vec<RefusalRecord> {
 pub(super) fn subject(row: &Row) -> String {
     if row.body.is_empty() {
         // Its message is made when it is due, from the incident as it stands then.
-        return "a step of a route".to_owned();
+        return match row.purpose {
+            Purpose::Reminder(n) => format!("reminder {n}"),
+            _ => "a step of a route".to_owned(),
+        };
     }
     let body = Body::from_json(&row.body).ok();
     let message = body.map(|body| Message::render(&body, &row.region_names, None));

@@ -151,6 +151,7 @@ impl Worker {
                 Some(event) = mailbox.events.recv() => match event {
                     Event::Added(rows) => self.apply(Input::Added(rows)).await?,
                     Event::ChannelSaved(id) => self.apply(Input::ChannelSaved(id)).await?,
+                    Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
                     Event::Waiting(id, reply) => self.tell_waiting(id, reply),
                 },
                 () = mailbox.missed.wait() => self.reload(&mut mailbox).await?,
@@ -168,7 +169,9 @@ impl Worker {
         if !rows.is_empty() {
             tracing::info!(rows = rows.len(), "outbox taken up");
         }
-        self.apply(Input::Added(rows)).await
+        self.apply(Input::Added(rows)).await?;
+        // That news may have been lost, with a crash or a full mailbox.
+        self.apply(Input::SilenceEnded).await
     }
 
     /// What is in the mailbox is in the store as well.
@@ -178,7 +181,7 @@ impl Worker {
         let mut asked = Vec::new();
         while let Ok(event) = mailbox.events.try_recv() {
             match event {
-                Event::Added(_) => {}
+                Event::Added(_) | Event::SilenceEnded => {}
                 Event::ChannelSaved(id) => saved.push(id),
                 Event::Waiting(id, reply) => asked.push((id, reply)),
             }

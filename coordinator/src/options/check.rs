@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::{Problem, Problems};
-use vigilmon_common::public_url;
 use vigilmon_common::redact::Secret;
+use vigilmon_common::{duration, public_url};
 use vigilmon_runtime::files;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 
 use super::parse;
+use super::{Alive, Flags, Logging, Options};
 use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
-use super::{Flags, Logging, Options};
 use crate::smtp::{Authorities, Hello, Smtp};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
@@ -54,6 +54,7 @@ pub(super) fn check(
     let keys = file.path_under("--keys", &flags.keys, "keys_dir");
     let advertise = file.text_under("--advertise", &flags.advertise, "grpc.advertise");
     let advertise = advertise.map(|given| parse::host_and_port(&given, &mut problems));
+    let alive = alive(flags, &mut file).map_err(|found| problems.extend(found));
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -75,6 +76,7 @@ pub(super) fn check(
         display_names,
         allow_net,
         smtp,
+        alive: alive.unwrap_or_default(),
         owners,
     };
     problems.or((options, logging))
@@ -276,6 +278,47 @@ fn store(flags: &Flags, file: &mut Settings) -> Result<Option<DatabaseUrl>, Prob
     )?;
     url.map(|url| DatabaseUrl::parse(&url.value, &url.place))
         .transpose()
+}
+
+fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> {
+    let every = file.text_under("--alive-every", &flags.alive_every, "alive.every");
+    let url = secret_url(
+        "alive",
+        "watcher",
+        ("--alive-url", &flags.alive_url, &flags.alive_url_file),
+        file,
+    )?;
+    let mut problems = Problems::none();
+    let Some(url) = url else {
+        if let Some(every) = every {
+            problems.add(
+                every.place,
+                "is given without a URL",
+                "give --alive-url too, or leave this out",
+            );
+        }
+        return problems.or(None);
+    };
+    if !url::Url::parse(&url.value).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
+        problems.add(
+            url.place,
+            "is no URL of the web",
+            "write one that begins with https:// or http://",
+        );
+    }
+    let given = or("--alive-every", every, "1m");
+    let every = duration::parse(&given.value).unwrap_or_default();
+    if !(1..=86_400).contains(&every.as_secs()) {
+        problems.add(
+            given.place,
+            format!("`{}` will not do as an interval", given.value),
+            "use 1s to 1d, such as 1m",
+        );
+    }
+    problems.or(Some(Alive {
+        url: Secret::new(url.value),
+        every,
+    }))
 }
 
 /// A URL that may hold a password: `url` or `url_file` of a section, or a flag or that flag with `-file`.

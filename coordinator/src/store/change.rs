@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use vigilmon_common::decide::Durable;
 use vigilmon_common::heartbeat::{self, Heartbeat};
 use vigilmon_common::id::{
-    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, StatusPageId, TokenId,
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, SilenceId, StatusPageId, TokenId,
 };
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 
@@ -58,6 +59,8 @@ pub enum Change {
     PutRoute(Box<Route>),
     /// A route is gone.
     RemoveRoute(RouteId),
+    PutSilence(Box<Silence>),
+    RemoveSilence(SilenceId),
     /// A status page was saved.
     PutStatusPage(Box<StatusPage>),
     /// A status page is gone; its posts go by [`Change::RemovePost`].
@@ -135,6 +138,7 @@ pub struct State {
     pub channels: BTreeMap<ChannelId, Channel>,
     /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
+    pub silences: BTreeMap<SilenceId, Silence>,
     /// Status pages.
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// Their posts, by number.
@@ -171,6 +175,7 @@ impl State {
             rows: BTreeMap::new(),
             channels: BTreeMap::new(),
             routes: BTreeMap::new(),
+            silences: BTreeMap::new(),
             status_pages: BTreeMap::new(),
             posts: BTreeMap::new(),
             regions: BTreeMap::new(),

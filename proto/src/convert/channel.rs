@@ -136,6 +136,7 @@ pub fn route_to_wire(
             .collect(),
         to: names_of(&route.to, channel_name),
         create_time: Some(timestamp(route.created_at)),
+        remind: route.remind.map(duration),
         then: route
             .then
             .iter()

@@ -22,6 +22,7 @@ pub mod outcome;
 pub mod result;
 pub mod route;
 pub mod session;
+pub mod silence;
 pub mod spec;
 pub mod status_page;
 pub mod uptime;

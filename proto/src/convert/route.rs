@@ -76,7 +76,7 @@ fn passed(passed: &Passed, routing: &Routing) -> v1::PassedRoute {
     }
 }
 
-fn channel_name(id: ChannelId, routing: &Routing) -> String {
+pub(super) fn channel_name(id: ChannelId, routing: &Routing) -> String {
     let channel = routing.channels.get(&id);
     channel.map_or_else(|| id.to_string(), |c| c.name.to_string())
 }
@@ -89,14 +89,7 @@ fn route_name(id: RouteId, routing: &Routing) -> String {
 /// The draft that came. What has no form in a draft is noted.
 #[must_use]
 pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
-    let mut severity = Vec::new();
-    for one in &wire.severities {
-        match severity_from_wire("severity", *one, problems) {
-            Some(word) => severity.push(word),
-            None if *one == 0 => problems.add("severity", "an empty value", "leave it out"),
-            None => {}
-        }
-    }
+    let severity = severities(&wire.severities, problems);
     let mut scopes = Vec::new();
     for one in &wire.scopes {
         match v1::Scope::try_from(*one)
@@ -120,7 +113,20 @@ pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
         scopes,
         to: wire.to,
         then,
+        remind: wire.remind.as_ref().and_then(span),
     }
+}
+
+pub(super) fn severities(wire: &[i32], problems: &mut Problems) -> Vec<String> {
+    let mut severity = Vec::new();
+    for one in wire {
+        match severity_from_wire("severity", *one, problems) {
+            Some(word) => severity.push(word),
+            None if *one == 0 => problems.add("severity", "an empty value", "leave it out"),
+            None => {}
+        }
+    }
+    severity
 }
 
 fn steps(wire: Vec<v1::RouteStep>, problems: &mut Problems) -> Vec<StepDraft> {

@@ -23,6 +23,9 @@ pub static ROUTE: Table<v1::Route> = Table {
         key("then", Steps(route!(then)), "Who hears of it later, unless somebody acknowledges it")
             .flag("--then <5m=CHANNEL>",
                 "Who hears of it later, unless somebody acknowledges it: 5m=CHANNEL,CHANNEL; may be repeated"),
+        key("remind", Duration(route!(remind)), "When its channels are first reminded of what nobody acknowledges")
+            .flag("--remind <DURATION>",
+                "Remind its channels after so long, then ever more rarely, until somebody acknowledges; 0s: never"),
     ],
     one_of: None,
 };

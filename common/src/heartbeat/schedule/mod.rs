@@ -141,6 +141,16 @@ impl Cron {
         &self.time_zone
     }
 
+    pub(crate) const fn zone(&self) -> &TimeZone {
+        &self.zone
+    }
+
+    /// The local times that it names after a moment, whether clocks ever show them or not.
+    pub(crate) fn local_times_after(&self, after: Time) -> impl Iterator<Item = DateTime> {
+        let next = |local: &DateTime| self.fields.first_from(next_minute(*local)?);
+        std::iter::successors(self.local(after), next).skip(1)
+    }
+
     /// The first expected ping that one at `settled` does not settle.
     #[must_use]
     pub fn expected_after(&self, settled: Time) -> Option<Expected> {

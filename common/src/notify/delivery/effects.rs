@@ -24,6 +24,8 @@ pub enum Input {
     /// The wall clock was set forward by so many milliseconds (back, where negative): what waits
     /// goes with it, so that no step is told early and no row is given up.
     ClockSet(i64),
+    /// A silence may have ended early: what waits for one is decided again.
+    SilenceEnded,
     /// Time has passed.
     Tick,
 }

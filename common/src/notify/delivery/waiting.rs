@@ -1,4 +1,5 @@
-//! Steps that wait: held apart from the lines until the owner of their incident has decided.
+//! Steps, reminders and silenced messages that wait: held apart
+//! from the lines until the owner of their incident has decided.
 //!
 //! When one is due its owner is asked, once. From then until the answer comes, as the row that the
 //! owner has stored, the row is the owner's: it is neither changed nor settled here.
@@ -7,12 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Delivery, Step};
 use crate::id::ChannelId;
-use crate::notify::row::{Row, RowState, RowSubject};
+use crate::notify::row::{Purpose, Row, RowState, RowSubject};
 use crate::time::Time;
 
 #[derive(Debug)]
 struct Held {
     row: Row,
+    /// When its owner is to be asked.
+    due: Time,
     asked: bool,
 }
 
@@ -22,7 +25,18 @@ pub(super) struct Waiting {
     rows: BTreeMap<u64, Held>,
     due: BTreeSet<(Time, u64)>,
     /// The newest of each subject to each channel.
-    newest: BTreeMap<(RowSubject, ChannelId), u64>,
+    newest: BTreeMap<Line, u64>,
+}
+
+/// Subject, channel, and whether it is a reminder: that takes the place of no other message.
+type Line = (RowSubject, ChannelId, bool);
+
+fn line_of(row: &Row) -> Line {
+    (
+        row.subject.clone(),
+        row.channel,
+        matches!(row.purpose, Purpose::Reminder(_)),
+    )
 }
 
 impl Waiting {
@@ -33,7 +47,7 @@ impl Waiting {
     /// Takes a step in. Of two that wait for the same, the newer stays and the other comes back,
     /// with the key of the one that stays; but not one that an owner has.
     fn put(&mut self, row: Row) -> Option<(Row, String)> {
-        let line = (row.subject.clone(), row.channel);
+        let line = line_of(&row);
         let before = self.newest.get(&line).and_then(|id| self.rows.get(id));
         if let Some(newer) = before.filter(|before| before.row.id > row.id) {
             let key = newer.row.key.clone();
@@ -44,14 +58,21 @@ impl Waiting {
         let key = row.key.clone();
         self.newest.insert(line, row.id);
         self.due.insert((row.next_at, row.id));
-        self.rows.insert(row.id, Held { row, asked: false });
+        self.rows.insert(
+            row.id,
+            Held {
+                due: row.next_at,
+                row,
+                asked: false,
+            },
+        );
         replaced.map(|row| (row, key))
     }
 
     fn remove(&mut self, id: u64) -> Option<Row> {
-        let Held { row, .. } = self.rows.remove(&id)?;
-        self.due.remove(&(row.next_at, id));
-        let line = (row.subject.clone(), row.channel);
+        let Held { row, due, .. } = self.rows.remove(&id)?;
+        self.due.remove(&(due, id));
+        let line = line_of(&row);
         if self.newest.get(&line) == Some(&id) {
             self.newest.remove(&line);
         }
@@ -63,7 +84,18 @@ impl Waiting {
         self.due.clear();
         for (&id, held) in self.rows.iter_mut().filter(|(_, held)| !held.asked) {
             held.row.next_at = held.row.next_at.moved(by_millis);
-            self.due.insert((held.row.next_at, id));
+            held.due = held.row.next_at;
+            self.due.insert((held.due, id));
+        }
+    }
+
+    /// Makes what waits for a silence due.
+    pub(super) fn hurry_silenced(&mut self, now: Time) {
+        for (&id, held) in &mut self.rows {
+            if held.row.is_silenced() && self.due.remove(&(held.due, id)) {
+                held.due = now;
+                self.due.insert((now, id));
+            }
         }
     }
 

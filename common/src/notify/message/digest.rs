@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::{Body, Marker, Message};
+use crate::notify::reminders;
 
 /// Room for one list of names. Services cut a fact at about 1000, and names would vanish uncounted.
 const LIST_MAX: usize = 900;
@@ -35,7 +36,7 @@ impl Group {
         match (kind, incident.resolution.as_deref()) {
             ("resolved", Some("recovered" | "refuted") | None) => Self::Recovered,
             ("resolved", Some(_)) => Self::Closed,
-            _ if body.event == "incident.reminder" => Self::StillDown,
+            _ if body.event == reminders::EVENT => Self::StillDown,
             ("acknowledged" | "commented", _) if body.event == "incident.updated" => Self::Updated,
             _ if data.system.is_some() => Self::System,
             _ if incident.scope == "regional" => Self::Regional,

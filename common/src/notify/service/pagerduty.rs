@@ -9,6 +9,7 @@ use super::{
 };
 use crate::monitor::Severity;
 use crate::notify::chat;
+use crate::notify::reminders;
 
 /// PagerDuty.
 pub static PAGERDUTY: Service = Service {
@@ -61,7 +62,7 @@ fn actions(body: &Body) -> &'static [&'static str] {
     let kind = body.data.transition.as_ref().map_or("", |it| &it.kind);
     match (body.event.as_str(), kind) {
         ("test", _) => &[TRIGGER, "resolve"],
-        ("incident.reminder", _) => &[],
+        (reminders::EVENT, _) => &[],
         (_, "resolved") => &["resolve"],
         ("incident.opened" | "system.opened", _) | (_, "opened" | "widened") => &[TRIGGER],
         (_, "acknowledged") => &["acknowledge"],

@@ -6,6 +6,7 @@ use crate::notify::body::{
     Body, Data, HeartbeatPart, IncidentPart, MonitorPart, ReasonPart, RegionsPart, Seconds,
     StepPart, SystemPart, TransitionPart, WarningPart,
 };
+use crate::notify::reminders;
 use crate::time::Time;
 
 const ID: &str = "01930000-0000-7000-8000-000000000000";
@@ -23,7 +24,7 @@ pub(super) fn all() -> Vec<Body> {
     };
     for (event, kind, status) in [
         ("incident.opened", "opened", "open"),
-        ("incident.reminder", "opened", "open"),
+        (reminders::EVENT, "opened", "open"),
         ("incident.updated", "acknowledged", "acknowledged"),
         ("incident.resolved", "resolved", "resolved"),
     ] {

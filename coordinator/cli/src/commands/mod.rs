@@ -23,6 +23,7 @@ mod region;
 mod route;
 mod selection;
 mod sign_in;
+mod silence;
 mod status_page;
 mod token;
 mod unheard;
@@ -50,6 +51,12 @@ pub(crate) enum Command {
     /// Which messages go where
     #[command(subcommand)]
     Route(route::RouteCommand),
+    /// Times in which messages wait: for now, or quiet hours
+    #[command(subcommand)]
+    Silence(silence::SilenceCommand),
+    /// Planned work, during which messages wait
+    #[command(subcommand)]
+    Maintenance(silence::MaintenanceCommand),
     /// Pages that anybody may read
     #[command(subcommand)]
     StatusPage(Box<status_page::StatusPageCommand>),
@@ -145,6 +152,10 @@ pub(crate) fn run(
             Command::StatusPage(command) => status_page::run(command, &client, format).await,
             Command::Agent(command) => agent::run(command, &client, format).await,
             Command::Coordinator(command) => coordinator::run(command, &client, format).await,
+            Command::Silence(command) => silence::run(command, &client, format).await,
+            Command::Maintenance(command) => {
+                silence::run_maintenance(command, &client, format).await
+            }
             Command::Region(command) => region::run(command, &client, format).await,
             Command::Token(command) => token::run(command, &client, format).await,
             Command::Watch(args) => watch::run(args, &client, format).await,

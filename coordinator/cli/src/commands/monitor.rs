@@ -10,6 +10,7 @@ use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
 
 use super::selection::Selection;
+use super::silence::Silences;
 use super::unheard::done_with_warning;
 use super::{done, other_kind};
 use crate::client::Client;
@@ -185,7 +186,12 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
                 Format::Table => response_times(&monitor, client).await?,
                 Format::Json | Format::Yaml => Vec::new(),
             };
-            show::print(&monitor, &times, format);
+            show::print(
+                &monitor,
+                &times,
+                &Silences::of(&monitor.id, client).await?,
+                format,
+            );
             Ok(exit::DONE)
         }
         MonitorCommand::Edit(args) => edit(args, client, format).await,

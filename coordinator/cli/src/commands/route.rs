@@ -11,6 +11,7 @@ use crate::flags::{EmptyText, Flags};
 use crate::output::{self, Format};
 use crate::pages;
 
+mod drill;
 mod explain;
 mod matched;
 mod show;
@@ -32,6 +33,8 @@ pub(crate) enum RouteCommand {
     Remove(Named),
     /// Who would hear of a monitor, and why; which routes pass it by, and why
     Explain(ExplainArgs),
+    /// Send a test to every channel that would hear of a monitor; exit 1 if one fails
+    Test(ExplainArgs),
 }
 
 /// A route by name or id.
@@ -118,6 +121,7 @@ pub(crate) async fn run(
                 removed.unheard.as_ref(),
             ))
         }
+        RouteCommand::Test(args) => drill::run(&args.monitor, client, format).await,
         RouteCommand::Explain(args) => explain::run(&args.monitor, client, format).await,
     }
 }

@@ -238,6 +238,7 @@ impl Fleet {
         self.context.routing.store(Arc::new(Routing {
             channels: directory.channels().clone(),
             routes: directory.routes().clone(),
+            silences: self.context.routing.load().silences.clone(),
             region_names,
             public_url: self.public_url.clone(),
             epoch: self.context.epoch,

@@ -38,6 +38,7 @@ mod own_downtime;
 mod ping_urls;
 mod regions;
 mod routes;
+mod silences;
 mod status_pages;
 mod system;
 mod tokens;

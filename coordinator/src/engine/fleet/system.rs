@@ -224,7 +224,7 @@ impl Fleet {
         let mut all = self.system.values_mut().filter_map(|one| one.open.as_mut());
         let open = all.find(|open| row.subject == RowSubject::Incident(open.id));
         let mut out = PendingCommit::default();
-        let committed = out.step(&self.context, row, open.as_deref(), now);
+        let committed = out.step(&self.context, row, open.as_deref(), &[], now);
         if let (Some(open), Some(committed)) = (open, committed) {
             open.told.clone_from(&committed.told);
         }

@@ -9,6 +9,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::silence::{Silence, SilenceDraft};
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
@@ -136,6 +137,32 @@ impl Handle {
         let reference = reference.to_owned();
         self.fleet(move |fleet| Box::pin(async move { fleet.remove_route(&by, &reference).await }))
             .await
+    }
+
+    /// # Errors
+    /// It is wrong, or its name is taken.
+    pub async fn create_silence(
+        &self,
+        by: Actor,
+        draft: SilenceDraft,
+    ) -> Result<Silence, CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.create_silence(&by, &draft).await }))
+            .await
+    }
+
+    /// Ends a silence; one that has not begun leaves no record.
+    ///
+    /// # Errors
+    /// There is none of this name or id that is not over.
+    pub async fn remove_silence(
+        &self,
+        by: Actor,
+        reference: String,
+    ) -> Result<Silence, CommandError> {
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.remove_silence(&by, &reference).await })
+        })
+        .await
     }
 
     // ---- the configuration as a whole

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
+use vigilmon_common::id::ChannelId;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::session::messages::Leave;
 
@@ -101,6 +102,15 @@ impl Handle {
             return false;
         }
         self.fleet(|_| Box::pin(async { Ok(()) })).await.is_ok()
+    }
+
+    /// Whether an outage would be told now: all that decides answers, a commit is synced, the notifier answers.
+    pub(crate) async fn can_alert(&self) -> bool {
+        let no_channel = ChannelId::from_bytes([0; 16]);
+        self.answers().await
+            && self.context.stores.state.commit(Vec::new()).await.is_ok()
+            && self.context.stores.failure().is_none()
+            && self.context.notifier.waiting(no_channel).await.is_some()
     }
 
     /// Closes every agent's session: the coordinator stops.

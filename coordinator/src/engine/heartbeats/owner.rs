@@ -264,7 +264,10 @@ impl Owner {
     fn step_due(&mut self, id: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
         let kept = self.kept.get_mut(&id);
         let open = kept.as_ref().and_then(|kept| kept.state.incident());
-        let committed = out.step(&self.context, row, open, now);
+        let notify = kept
+            .as_ref()
+            .map_or(&[][..], |kept| &kept.state.heartbeat().spec.notify);
+        let committed = out.step(&self.context, row, open, notify, now);
         if let (Some(kept), Some(committed)) = (kept, committed) {
             kept.state.complete(committed);
         }

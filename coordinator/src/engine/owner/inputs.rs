@@ -8,6 +8,7 @@ use vigilmon_common::decide::{Input, MonitorState, Status};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::warnings;
 use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
 
@@ -129,9 +130,21 @@ impl Owner {
     fn step_due(&mut self, monitor: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
         let is_early = now < self.started + STEPS_WARM_UP;
         let Some(watched) = self.monitors.get_mut(&monitor) else {
-            out.step(&self.context, row, None, now);
+            out.step(&self.context, row, None, &[], now);
             return;
         };
+        if matches!(row.subject, RowSubject::Warning(_)) {
+            let routing = out.routing(&self.context);
+            out.row(warnings::fire(
+                row,
+                &watched.monitor.spec,
+                &mut watched.state,
+                &routing,
+                now,
+            ));
+            out.save.insert(monitor);
+            return;
+        }
         let open = watched.state.incident();
         let is_it = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
         // Nobody has seen it since the start: what it says is as old as the last one.
@@ -140,7 +153,9 @@ impl Owner {
             out.row(Row { next_at, ..row });
             return;
         }
-        if let Some(committed) = out.step(&self.context, row, open, now) {
+        if let Some(committed) =
+            out.step(&self.context, row, open, &watched.monitor.spec.notify, now)
+        {
             watched.state.complete(committed);
         }
     }

@@ -195,6 +195,10 @@ impl ChangeList {
             Field::new("match.scope", list(scope)),
             Field::new("to", list(wire.to)),
             Field::new("then", then.collect::<Vec<_>>().join("; ")),
+            Field::new(
+                "remind",
+                route.remind.map(duration::format).unwrap_or_default(),
+            ),
         ]
     }
 }

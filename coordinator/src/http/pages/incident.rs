@@ -13,6 +13,8 @@ use vigilmon_common::incident::{
     Evidence, Incident, RegionEvidence, Subject, Transition, TransitionKind,
 };
 use vigilmon_common::notify::delivery::EXPIRY;
+use vigilmon_common::notify::matching::{self, Case, Silenced};
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
 
@@ -94,6 +96,8 @@ struct IncidentPage {
     lasted: String,
     resolution: &'static str,
     taken_by: String,
+    /// What holds its messages back, and until when.
+    silences: Vec<(String, When)>,
     affected: Vec<String>,
     steps: Vec<Step>,
     deliveries: Vec<Delivery>,
@@ -126,6 +130,7 @@ pub(super) async fn page(
         &incident,
         deliveries,
         &engine.directory().read(),
+        &engine.routing(),
         now,
     );
     wanted.answer(&page.frame, &page, &page.as_main())
@@ -136,6 +141,7 @@ fn shown(
     incident: &Incident,
     deliveries: Vec<Delivery>,
     directory: &Directory,
+    routing: &Routing,
     now: Time,
 ) -> IncidentPage {
     let (monitor, target, affected) = match &incident.subject {
@@ -163,6 +169,7 @@ fn shown(
         ended: incident.ended_at.map(When::at),
         lasted: span(incident, now),
         resolution: incident.resolution.map_or("", |why| why.as_str()),
+        silences: silences(incident, routing, now),
         taken_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
         steps: steps(incident, directory),
@@ -193,6 +200,24 @@ fn steps(incident: &Incident, directory: &Directory) -> Vec<Step> {
 }
 
 /// Whether no regions vote on it.
+fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, When)> {
+    let shown = |Silenced { silence, until }| {
+        let channels = silence
+            .channels
+            .iter()
+            .filter_map(|id| routing.channels.get(id));
+        let channels: String = channels
+            .map(|channel| format!(", to {}", channel.name))
+            .collect();
+        (format!("{silence}{channels}"), When::at(until))
+    };
+    let case = Case::of(incident);
+    matching::silences(&case, routing, now)
+        .filter(|_| incident.is_open())
+        .map(shown)
+        .collect()
+}
+
 fn is_of_heartbeat(incident: &Incident) -> bool {
     match &incident.subject {
         Subject::Monitor(facts) => facts.kind == "heartbeat",

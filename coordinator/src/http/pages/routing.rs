@@ -144,7 +144,16 @@ fn row(route: &Route, routing: &Routing) -> Row {
             .map(|(before, text)| format!("{before}{text}"))
             .collect(),
         to: channels(&route.to, routing),
-        steps: route.then.iter().map(step).collect(),
+        steps: route
+            .then
+            .iter()
+            .map(step)
+            .chain(
+                route
+                    .remind
+                    .map(|after| format!("after {}: a reminder", duration::format(after))),
+            )
+            .collect(),
     }
 }
 

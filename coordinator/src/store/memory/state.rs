@@ -164,6 +164,8 @@ impl Inner {
             Change::PutChannel(channel) => drop(state.channels.insert(channel.id, *channel)),
             Change::RemoveChannel(id) => drop(state.channels.remove(&id)),
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
+            Change::PutSilence(s) => drop(state.silences.insert(s.id, *s)),
+            Change::RemoveSilence(id) => drop(state.silences.remove(&id)),
             Change::RemoveRoute(id) => drop(state.routes.remove(&id)),
             Change::PutStatusPage(page) => drop(state.status_pages.insert(page.id, *page)),
             Change::RemoveStatusPage(id) => drop(state.status_pages.remove(&id)),

@@ -112,6 +112,9 @@ impl Stored for Route {
             created_ms: self.created_at.as_millis(),
             version: self.version,
             then: self.then.iter().map(step_message).collect(),
+            remind_ms: self
+                .remind
+                .and_then(|after| after.as_millis().try_into().ok()),
         }
     }
 
@@ -134,6 +137,7 @@ impl Stored for Route {
             events: m.events,
             scopes: m.scopes.iter().map(|s| word(s)).collect::<Result<_, _>>()?,
             to: m.to.iter().map(channel).collect::<Result<_, _>>()?,
+            remind: m.remind_ms.map(Duration::from_millis),
             then: m.then.iter().map(step).collect::<Result<_, _>>()?,
             created_at: time(m.created_ms),
             version: m.version,

@@ -20,6 +20,7 @@ mod monitor;
 pub(super) mod pings;
 pub(super) mod results;
 mod row;
+mod silence;
 pub(super) mod state;
 mod status_page;
 pub(super) mod summaries;

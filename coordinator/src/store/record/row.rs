@@ -31,10 +31,16 @@ impl Stored for Row {
             seq: self.seq,
             channel: raw(self.channel.as_bytes()),
             fallback_of: match self.purpose {
-                Purpose::Notice | Purpose::Step => None,
+                Purpose::Notice | Purpose::Step | Purpose::Held | Purpose::Reminder(_) => None,
                 Purpose::Fallback(of) => Some(raw(of.as_bytes())),
             },
             step: self.purpose == Purpose::Step,
+            held: self.purpose == Purpose::Held,
+            reminder: if let Purpose::Reminder(n) = self.purpose {
+                n
+            } else {
+                0
+            },
             event: self.event.clone(),
             body: self.body.clone(),
             region_names: region_names
@@ -78,6 +84,8 @@ impl Stored for Row {
             purpose: match fallback_of {
                 Some(of) => Purpose::Fallback(of),
                 None if m.step => Purpose::Step,
+                None if m.held => Purpose::Held,
+                None if m.reminder > 0 => Purpose::Reminder(m.reminder),
                 None => Purpose::Notice,
             },
             event: m.event,

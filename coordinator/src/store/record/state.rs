@@ -46,10 +46,11 @@ enum Table {
     HeartbeatDurable = 15,
     StatusPage = 16,
     Post = 17,
+    Silence = 18,
 }
 
 impl Table {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 18] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -67,6 +68,7 @@ impl Table {
         Self::HeartbeatDurable,
         Self::StatusPage,
         Self::Post,
+        Self::Silence,
     ];
 }
 
@@ -148,7 +150,7 @@ impl Writes {
     fn add(&mut self, place: u32, change: Change, seal: &dyn Seal) {
         use Table::{
             Agent, AgentToken, ApiToken, Channel, Durable, Generation, Heartbeat, HeartbeatDurable,
-            Monitor, Region, Route, Row, StatusPage,
+            Monitor, Region, Route, Row, Silence, StatusPage,
         };
         match change {
             Change::PutMonitor(m) => {
@@ -181,6 +183,8 @@ impl Writes {
             Change::RemoveChannel(id) => self.remove(fleet(Channel, id.as_bytes())),
             Change::PutRoute(r) => self.put(fleet(Route, r.id.as_bytes()), &*r),
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
+            Change::PutSilence(s) => self.put(fleet(Silence, s.id.as_bytes()), &*s),
+            Change::RemoveSilence(id) => self.remove(fleet(Silence, id.as_bytes())),
             Change::PutStatusPage(p) => self.put(fleet(StatusPage, p.id.as_bytes()), &*p),
             Change::RemoveStatusPage(id) => self.remove(fleet(StatusPage, id.as_bytes())),
             Change::PutPost(page, post) => {
@@ -431,6 +435,7 @@ fn take(
         Table::Row => put!(rows, id),
         Table::Channel => put!(channels, id),
         Table::Route => put!(routes, id),
+        Table::Silence => put!(silences, id),
         Table::StatusPage => put!(status_pages, id),
         Table::Post => {
             let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;

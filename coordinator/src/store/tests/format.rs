@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (2, 6_987_851_408_690_012_742),
+        (3, 8_957_551_289_642_832_650),
         "stored messages changed: raise FORMAT, and list it in docs/backup.md"
     );
 }

@@ -395,6 +395,7 @@ pub(super) fn route(n: u64) -> Route {
         events: vec!["opened".to_owned()],
         scopes: vec![Scope::Regional],
         to: vec![channel_id(1), channel_id(2)],
+        remind: Some(Duration::from_mins(30)),
         then: vec![Step {
             after: Duration::from_secs(300),
             to: vec![channel_id(3)],

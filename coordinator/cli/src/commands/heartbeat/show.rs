@@ -12,6 +12,7 @@ use vigilmon_proto::v1::heartbeat_spec::Schedule;
 use super::urls::Seen;
 use super::{marks, pings, urls};
 use crate::client::Client;
+use crate::commands::silence::Silences;
 use crate::commands::uptime;
 use crate::failure::{Failure, exit};
 use crate::format;
@@ -35,9 +36,10 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
         }
         _ => None,
     };
+    let silences = Silences::of(&heartbeat.id, client).await?;
     match format {
         Format::Json | Format::Yaml => {
-            let mut value = json(&heartbeat);
+            let mut value = silences.added_to(json(&heartbeat));
             value["ping_url"] = match &url {
                 Seen::Url(url) => json!(url.url),
                 Seen::Hidden => Value::Null,
@@ -53,6 +55,7 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
         }
         Format::Table => {
             output::lines(&lines(&heartbeat, &url, said.as_deref(), format::now()));
+            output::lines(&silences.lines());
             output::lines(&marked(&pings));
             if !pings.is_empty() {
                 let last = pings.iter().take(PINGS_LISTED);

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use vigilmon_common::certificate;
 use vigilmon_proto::v1;
 
+use crate::commands::silence::Silences;
 use crate::commands::uptime;
 use crate::format;
 use crate::output::{self, Format};
@@ -11,10 +12,17 @@ use crate::output::{self, Format};
 mod demands;
 
 /// Prints one monitor; for people with its response times of the last 24 hours.
-pub(super) fn print(monitor: &v1::Monitor, times: &[v1::RegionResponseTimes], format: Format) {
+pub(super) fn print(
+    monitor: &v1::Monitor,
+    times: &[v1::RegionResponseTimes],
+    silences: &Silences,
+    format: Format,
+) {
     match format {
-        Format::Json | Format::Yaml => output::data(format, &json(monitor)),
-        Format::Table => output::lines(&[lines(monitor), times_lines(times)].concat()),
+        Format::Json | Format::Yaml => output::data(format, &silences.added_to(json(monitor))),
+        Format::Table => {
+            output::lines(&[lines(monitor), times_lines(times), silences.lines()].concat())
+        }
     }
 }
 

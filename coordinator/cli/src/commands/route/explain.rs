@@ -6,22 +6,28 @@ use vigilmon_proto::v1::picked_by::Picker;
 
 use super::show::scope_word;
 use crate::client::Client;
+use crate::commands::silence::Silences;
 use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
 /// Asks and prints; the exit code.
 pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
+    let answer = ask(monitor, client).await?;
+    let silences = Silences::of(monitor, client).await?;
+    match format {
+        Format::Table => output::lines(&[lines(&answer), silences.lines()].concat()),
+        format => output::data(format, &silences.added_to(to_json(&answer))),
+    }
+    Ok(exit::DONE)
+}
+
+pub(super) async fn ask(monitor: &str, client: &Client) -> Result<v1::ExplainResponse, Failure> {
     let request = v1::ExplainRequest {
         project: client.project.clone(),
         monitor: monitor.to_owned(),
     };
-    let answer = client.routes().explain(request).await?.into_inner();
-    match format {
-        Format::Table => output::lines(&lines(&answer)),
-        format => output::data(format, &to_json(&answer)),
-    }
-    Ok(exit::DONE)
+    Ok(client.routes().explain(request).await?.into_inner())
 }
 
 fn lines(answer: &v1::ExplainResponse) -> Vec<String> {

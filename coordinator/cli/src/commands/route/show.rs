@@ -22,6 +22,12 @@ pub(super) fn sentence(route: &v1::Route) -> String {
     for one in &route.then {
         text.push_str(&format!("; {}", step(one)));
     }
+    if route.remind.is_some() {
+        text.push_str(&format!(
+            "; reminds after {}",
+            format::span_text(route.remind.as_ref())
+        ));
+    }
     text
 }
 
@@ -40,6 +46,12 @@ pub(super) fn lines(route: &v1::Route) -> Vec<String> {
     say("to", route.to.join(", "));
     for (place, one) in route.then.iter().enumerate() {
         say(if place == 0 { "then" } else { "" }, step(one));
+    }
+    if route.remind.is_some() {
+        say(
+            "remind",
+            format!("after {}", format::span_text(route.remind.as_ref())),
+        );
     }
     lines
 }
@@ -63,6 +75,7 @@ pub(super) fn to_json(route: &v1::Route) -> Value {
         "scope": scopes(route),
         "to": route.to,
         "then": route.then.iter().map(step).collect::<Value>(),
+        "remind_seconds": format::seconds(format::span(route.remind.as_ref())),
         "created_at": format::time_json(route.create_time.as_ref()),
         "etag": route.etag,
     })

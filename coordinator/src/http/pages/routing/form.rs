@@ -37,7 +37,8 @@ static LAYOUT: Layout = Layout {
             looks: &[look("then", "Tell more channels").hint(
                 "Each step later than the one before, counted from the beginning of the incident. Several channels \
                  with commas between.",
-            )],
+            ),
+            look("remind", "Remind after").like("30m").hint("Then ever more rarely. Empty: no reminders.")],
         },
         Group {
             title: "More",

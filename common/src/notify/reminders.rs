@@ -1,0 +1,80 @@
+//! Reminders: a channel that was told of an incident hears of it again until somebody acknowledges it.
+//!
+//! One reminder of an incident waits for each channel; when it is sent, the next one is made. Each waits
+//! twice as long as the one before, a day at most. A change of scope begins them anew. Fallbacks get no
+//! copies, and system incidents have no reminders.
+
+use std::time::Duration;
+
+use crate::id::ChannelId;
+use crate::identity::notification_key;
+use crate::incident::{Incident, IncidentStatus};
+use crate::notify::body::Body;
+use crate::notify::matching::{Case, reminds_after, silenced};
+use crate::notify::routing::Routing;
+use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::silenced::{put_off, release};
+use crate::notify::steps::withdraw;
+use crate::time::Time;
+
+/// The type of their events.
+pub const EVENT: &str = "incident.reminder";
+/// The longest time between two.
+pub const APART_MAX: Duration = Duration::from_hours(24);
+
+/// The nth reminder of a channel that was told just now, if a route wants any.
+pub(super) fn plan(
+    n: u32,
+    channel: ChannelId,
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Option<Row> {
+    let first = reminds_after(&Case::of(incident), channel, routing)?;
+    let (subject, seq) = (
+        RowSubject::Incident(incident.id),
+        incident.last_scoped()?.seq,
+    );
+    let purpose = Purpose::Reminder(n);
+    let key = notification_key(routing.epoch, &subject, seq, channel, purpose, n);
+    (incident.status == IncidentStatus::Open).then(|| Row {
+        purpose,
+        event: EVENT.to_owned(),
+        next_at: now
+            + first
+                .saturating_mul(2_u32.saturating_pow(n - 1))
+                .min(APART_MAX),
+        ..Row::new(ids(), key, (subject, seq), channel, now)
+    })
+}
+
+/// Decides on a reminder of an open incident whose time has come.
+pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) -> Row {
+    if incident.status == IncidentStatus::Acknowledged {
+        let by = incident.acknowledged_by.as_deref().unwrap_or("somebody");
+        return withdraw(
+            row,
+            &format!("{by} acknowledged the incident before this reminder was due"),
+        );
+    }
+    let is_same = incident
+        .last_scoped()
+        .is_some_and(|last| last.seq == row.seq);
+    let Some(body) =
+        Body::as_it_stands(EVENT, incident, &routing.public_url, now).filter(|_| is_same)
+    else {
+        return withdraw(
+            row,
+            "the incident's scope changed, and its reminders with it",
+        );
+    };
+    let case = Case::of(incident);
+    if reminds_after(&case, row.channel, routing).is_none() {
+        return withdraw(row, "no route asks for reminders any more");
+    }
+    match silenced(&case, Some(row.channel), routing, now) {
+        Some(by) => put_off(row, by),
+        None => release(row, &body, routing, now),
+    }
+}

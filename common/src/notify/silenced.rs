@@ -1,0 +1,154 @@
+//! What becomes of messages in a silence. It is decided in the commit of their transition: judged at sending,
+//! the channel would count as told already.
+//!
+//! | message                                             | in a silence                                      |
+//! |-----------------------------------------------------|---------------------------------------------------|
+//! | a beginning, a widening, a warning                  | is held, and decided again when the silence ends  |
+//! | a step, a reminder                                  | waits on                                          |
+//! | the acknowledgement and the end of what was told    | goes out                                          |
+//! | anything else                                       | is suppressed                                     |
+//!
+//! A held row waits in the outbox as a step does, with the silence as its `last_error`.
+
+use std::time::Duration;
+
+use crate::id::ChannelId;
+use crate::incident::{Incident, IncidentStatus};
+use crate::notify::body::Body;
+use crate::notify::channel::event;
+use crate::notify::matching::{Case, Silenced, asks_for, silenced};
+use crate::notify::routing::Routing;
+use crate::notify::row::{Purpose, Row, RowState};
+use crate::notify::{plan, reminders, steps};
+use crate::time::Time;
+
+/// A row that waits until a time, because of a silence.
+pub(super) fn put_off(row: Row, by: Silenced<'_>) -> Row {
+    Row {
+        last_error: format!("held by {}", by.silence),
+        ..later(row, by.until)
+    }
+}
+
+/// A row that waits until a time. That is never the time that it had: by it the outbox tells an answer
+/// from the row as it was.
+pub(super) fn later(row: Row, due: Time) -> Row {
+    let next_at = if row.next_at == due {
+        due + Duration::from_millis(1)
+    } else {
+        due
+    };
+    Row { next_at, ..row }
+}
+
+/// A new row, held.
+pub(super) fn hold(row: Row, by: Silenced<'_>) -> Row {
+    Row {
+        purpose: Purpose::Held,
+        ..put_off(row, by)
+    }
+}
+
+/// A row that has waited, to be sent now.
+pub(super) fn release(row: Row, body: &Body, routing: &Routing, now: Time) -> Row {
+    Row {
+        purpose: if row.purpose == Purpose::Held {
+            Purpose::Notice
+        } else {
+            row.purpose
+        },
+        body: body.to_json(),
+        region_names: routing.names_in(body),
+        created_at: now,
+        next_at: now,
+        last_error: String::new(),
+        ..row
+    }
+}
+
+/// A held row that is not sent after all.
+#[must_use]
+pub fn withdraw(row: Row, why: &str) -> Row {
+    let why = format!("{}; {why}", row.last_error);
+    steps::withdraw(row, &why)
+}
+
+/// A waiting row whose incident is over, or whose monitor is gone.
+#[must_use]
+pub fn over(row: Row) -> Row {
+    match row.purpose {
+        Purpose::Held => withdraw(row, "it was over before the silence"),
+        Purpose::Reminder(_) => {
+            steps::withdraw(row, "the incident was over before this reminder was due")
+        }
+        Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => steps::withdraw(row, steps::OVER),
+    }
+}
+
+/// Decides on any waiting row of an incident: the row as it is to be stored, then the reminder that follows
+/// it. `incident.told` is brought up to date; `notify` is the monitor's own list.
+pub fn decide(
+    row: Row,
+    incident: &mut Incident,
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<Row> {
+    let (row, next) = match row.purpose {
+        _ if !incident.is_open() => return vec![over(row)],
+        Purpose::Reminder(n) => (
+            reminders::fire(row, incident, routing, now),
+            n.saturating_add(1),
+        ),
+        Purpose::Held => (fire(row, incident, notify, routing, now), 1),
+        Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => {
+            (steps::fire(row, incident, routing, now), 1)
+        }
+    };
+    let is_sent = row.state == RowState::Pending && !row.is_waiting();
+    let reminder = is_sent.then(|| reminders::plan(next, row.channel, incident, routing, now, ids));
+    [row].into_iter().chain(reminder.flatten()).collect()
+}
+
+/// Asks the incident, then the silences, then the routes, then their steps.
+fn fire(
+    mut row: Row,
+    incident: &mut Incident,
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+) -> Row {
+    if incident.status == IncidentStatus::Acknowledged {
+        let by = incident.acknowledged_by.as_deref().unwrap_or("somebody");
+        return withdraw(row, &format!("{by} acknowledged the incident meanwhile"));
+    }
+    let is_same = incident
+        .last_scoped()
+        .is_some_and(|last| last.seq == row.seq);
+    let Some(body) =
+        Body::as_it_stands(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
+    else {
+        return withdraw(row, "the incident's scope changed meanwhile");
+    };
+    if let Some(by) = silenced(&Case::of(incident), Some(row.channel), routing, now) {
+        return put_off(row, by);
+    }
+    if !steps::is_told(incident, row.channel) {
+        let picked = plan::picked(incident, notify, routing).remove(&row.channel);
+        let Some(events) = picked.filter(|events| asks_for(events, event::OPENED)) else {
+            let step = Row {
+                purpose: Purpose::Step,
+                body: String::new(),
+                ..row
+            };
+            return steps::fire(step, incident, routing, now);
+        };
+        steps::tell(incident, row.channel, events);
+    }
+    row.fallback = steps::fallback(incident, row.channel, routing, now);
+    release(row, &body, routing, now)
+}
+
+#[cfg(test)]
+mod tests;

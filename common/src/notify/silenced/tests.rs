@@ -1,0 +1,254 @@
+//! Silences and reminders, from an incident's transitions to what its channels hear and when.
+
+use std::collections::BTreeSet;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::incident::Scope;
+use crate::incident::TransitionKind::{
+    self, Acknowledged, Commented, Narrowed, Opened, Resolved, Widened,
+};
+use crate::monitor::Severity;
+use crate::notify::channel::Route;
+use crate::notify::message::Message;
+use crate::notify::testkit::{
+    START, channel_id, incident, route, routing, step, system_incident, then,
+};
+use crate::outcome::ReasonCode;
+use crate::silence::Silence;
+use crate::silence::tests::made;
+
+const MINUTE: Duration = Duration::from_mins(1);
+
+/// An incident with all rows that it has made.
+struct Outage {
+    incident: Incident,
+    routing: Routing,
+    rows: Vec<Row>,
+}
+
+impl Outage {
+    fn new(route: Route) -> Self {
+        Self {
+            incident: incident(Scope::Global),
+            routing: routing(&[1, 2], vec![route]),
+            rows: Vec::new(),
+        }
+    }
+
+    /// A silence of everything, between two minutes.
+    fn silence(&mut self, from: u32, to: u32) -> &mut Silence {
+        self.routing
+            .silences
+            .push_mut(made(&format!("for={}m", to - from), START + MINUTE * from).unwrap())
+    }
+
+    /// Each transition is a minute after the one before.
+    fn moves(&mut self, kinds: &[TransitionKind]) -> &mut Self {
+        for kind in kinds {
+            self.until(self.incident.seq());
+            step(&mut self.incident, *kind);
+            let now = self.incident.transitions.last().unwrap().at;
+            self.rows.extend(plan::plan(
+                &mut self.incident,
+                &[],
+                &self.routing,
+                now,
+                &mut || 0,
+            ));
+        }
+        self
+    }
+
+    /// Decides on all that is due up to a minute.
+    fn until(&mut self, minute: u32) -> &mut Self {
+        loop {
+            self.rows.sort_by_key(|row| row.next_at);
+            let is_due = |row: &Row| row.is_waiting() && row.next_at <= START + MINUTE * minute;
+            let Some(due) = self.rows.iter().position(is_due) else {
+                return self;
+            };
+            let row = self.rows.remove(due);
+            let now = row.next_at;
+            self.rows.extend(decide(
+                row,
+                &mut self.incident,
+                &[],
+                &self.routing,
+                now,
+                &mut || 0,
+            ));
+        }
+    }
+
+    fn sent(&self) -> impl Iterator<Item = &Row> {
+        self.rows
+            .iter()
+            .filter(|row| row.state == RowState::Pending && !row.is_waiting())
+    }
+
+    /// What a channel heard, and in which minute.
+    fn heard(&self, channel: u8) -> Vec<(&str, u64)> {
+        let rows = self.sent().filter(|row| row.channel == channel_id(channel));
+        rows.map(|row| {
+            (
+                row.event.split_once('.').unwrap().1,
+                row.next_at.since(START).as_secs() / 60,
+            )
+        })
+        .collect()
+    }
+}
+
+fn reminding(minutes: u32, route: Route) -> Route {
+    Route {
+        remind: Some(MINUTE * minutes),
+        scopes: vec![Scope::Global, Scope::Regional],
+        ..route
+    }
+}
+
+#[test]
+fn what_is_still_down_is_told_when_the_silences_end_and_steps_count_from_then() {
+    let mut outage = Outage::new(then(route(1, &[1]), &[(300, &[2])]));
+    outage.silence(0, 60);
+    outage.silence(30, 120);
+    outage.moves(&[Opened, Commented]).until(999);
+    assert_eq!(
+        [outage.heard(1), outage.heard(2)],
+        [[("opened", 120)], [("opened", 125)]]
+    );
+}
+
+#[test]
+fn quiet_hours_of_one_channel_delay_no_other() {
+    let mut outage = Outage::new(then(route(1, &[1]), &[(300, &[2])]));
+    outage.silence(0, 60).channels = vec![channel_id(1)];
+    outage.silence(0, 90).severity = vec![Severity::Info];
+    outage
+        .routing
+        .channels
+        .get_mut(&channel_id(2))
+        .unwrap()
+        .fallback = Some(channel_id(1));
+    outage.moves(&[Opened]).until(999);
+    assert_eq!(
+        [outage.heard(1), outage.heard(2)],
+        [[("opened", 60)], [("opened", 5)]]
+    );
+    assert!(
+        outage.sent().all(|row| row.fallback.is_none()),
+        "no copy wakes it"
+    );
+}
+
+#[test]
+fn what_is_over_or_taken_by_then_is_not_told_and_says_why() {
+    for (kind, why) in [
+        (Resolved, "over"),
+        (Acknowledged, "acknowledged"),
+        (Narrowed, "scope changed"),
+    ] {
+        let mut outage = Outage::new(route(1, &[1]));
+        outage.silence(0, 60);
+        outage.moves(&[Opened, kind]).until(999);
+        let [
+            Row {
+                state: RowState::Suppressed(said),
+                ..
+            },
+        ] = &outage.rows[..]
+        else {
+            panic!("{:?}", outage.rows);
+        };
+        assert!(
+            said.starts_with("held by silence 07070707; ") && said.contains(why),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn who_was_told_before_hears_the_end_in_the_silence_and_nothing_after_it() {
+    let mut outage = Outage::new(route(1, &[1]));
+    outage.silence(1, 60);
+    outage
+        .moves(&[Opened, Commented, Acknowledged, Resolved])
+        .until(999);
+    assert_eq!(
+        outage.heard(1),
+        [("opened", 0), ("updated", 2), ("resolved", 3)]
+    );
+}
+
+#[test]
+fn a_widening_in_a_silence_is_told_after_it() {
+    let mut outage = Outage::new(reminding(30, route(1, &[1])));
+    outage.silence(1, 60);
+    outage.moves(&[Opened, Narrowed, Widened]).until(100);
+    assert_eq!(
+        outage.heard(1),
+        [("opened", 0), ("updated", 60), ("reminder", 90)]
+    );
+}
+
+#[test]
+fn system_incidents_are_never_silenced() {
+    let mut outage = Outage::new(route(1, &[1]));
+    outage.incident = system_incident(ReasonCode::RegionLost, "us-east");
+    outage.silence(0, 60);
+    assert_eq!(outage.moves(&[Opened]).heard(1), [("opened", 0)]);
+}
+
+#[test]
+fn reminders_come_ever_later_until_somebody_acknowledges() {
+    let mut outage = Outage::new(reminding(30, route(1, &[1])));
+    outage.silence(80, 100);
+    outage.moves(&[Opened]).until(5000);
+    let minutes: Vec<u64> = outage.heard(1).iter().map(|(_, minute)| *minute).collect();
+    assert_eq!(minutes, [0, 30, 100, 220, 460, 940, 1900, 3340, 4780]);
+    let row = outage.sent().nth(1).unwrap();
+    let title = Message::render(
+        &Body::from_json(&row.body).unwrap(),
+        &row.region_names,
+        None,
+    )
+    .title;
+    assert!(
+        title.starts_with("STILL DOWN: api.example.com/health") && title.contains(", for 30"),
+        "{title}"
+    );
+    outage.moves(&[Acknowledged]).until(99_999);
+    assert_eq!(outage.heard(1).len(), minutes.len() + 1);
+}
+
+proptest! {
+    #[test]
+    fn a_channel_hears_one_beginning_outside_of_silences_and_then_the_end(
+        silences in prop::collection::vec((0..10_u32, 1..6_u32, prop::option::of(1..3_u8)), 0..4),
+        between in prop::collection::vec(prop::sample::select(vec![Commented, Narrowed, Widened, Acknowledged]), 0..9),
+        ends in any::<bool>(),
+    ) {
+        let mut outage = Outage::new(reminding(2, then(route(1, &[1]), &[(120, &[2])])));
+        for (from, span, channel) in &silences {
+            outage.silence(*from, from + span).channels.extend(channel.map(channel_id));
+        }
+        outage.moves(&[Opened]).moves(&between).moves(if ends { &[Resolved] } else { &[] }).until(60);
+
+        let keys: BTreeSet<&String> = outage.rows.iter().map(|row| &row.key).collect();
+        prop_assert_eq!(keys.len(), outage.rows.len());
+        for channel in [1, 2] {
+            let heard = outage.heard(channel);
+            prop_assert!(!heard.is_empty() || outage.incident.status != IncidentStatus::Open);
+            for (place, (event, minute)) in heard.iter().enumerate() {
+                prop_assert_eq!(*event == "opened", place == 0);
+                prop_assert_eq!(*event == "resolved", ends && place + 1 == heard.len());
+                let is_quiet = silences.iter().any(|(from, span, only)| {
+                    only.is_none_or(|only| only == channel) && (u64::from(*from)..u64::from(from + span)).contains(minute)
+                });
+                prop_assert!(!is_quiet || ["updated", "resolved"].contains(event));
+            }
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! Silences as users give them, and what is wrong with one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use jiff::civil::{self, Date, DateTime};
+use jiff::tz::TimeZone;
+
+use super::schedule::readings;
+use super::{End, Schedule, Silence, Window};
+use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
+use crate::id::SilenceId;
+use crate::name::{Name, composed_values};
+use crate::notify::route::{self, RouteNames};
+use crate::problem::Problems;
+use crate::time::Time;
+
+/// How long a silence may hold without a break: one that is forgotten must end.
+const LONGEST: Duration = Duration::from_hours(30 * 24);
+/// Longest reason, in characters.
+const REASON_MAX: usize = 200;
+
+/// A silence as a user gives it; a text that is not given is empty.
+#[derive(Clone, Debug, Default)]
+pub struct SilenceDraft {
+    /// The name of planned work.
+    pub maintenance: Option<String>,
+    /// Why.
+    pub reason: String,
+    /// Monitors and heartbeats by name or id.
+    pub monitors: Vec<String>,
+    /// Labels that they must have.
+    pub labels: BTreeMap<String, String>,
+    /// Severities by word.
+    pub severity: Vec<String>,
+    /// Channels by name or id.
+    pub channels: Vec<String>,
+    /// When it starts: `2027-03-28 02:30` or `22:00`.
+    pub at: String,
+    /// `daily` or `weekly`.
+    pub every: String,
+    /// When it starts, as a cron expression.
+    pub cron: String,
+    /// How long it holds.
+    pub span: Option<Duration>,
+    /// When it ends, as `at`.
+    pub until: String,
+    /// The zone of all these times.
+    pub time_zone: String,
+}
+
+/// A time of day, perhaps with its date.
+#[derive(Clone, Copy)]
+struct Local {
+    date: Option<Date>,
+    time: civil::Time,
+}
+
+impl SilenceDraft {
+    /// Checks everything at once.
+    ///
+    /// # Errors
+    /// Everything that is wrong with it.
+    pub fn check(
+        &self,
+        names: &impl RouteNames,
+        id: SilenceId,
+        by: &str,
+        now: Time,
+    ) -> Result<Silence, Problems> {
+        let mut problems = Problems::none();
+        let maintenance = self.maintenance.as_ref().and_then(|given| {
+            let name = Name::parse(given);
+            name.map_err(|error| {
+                problems.add("name", format!("`{given}` is no name"), error.to_string())
+            })
+            .ok()
+        });
+        let words = self
+            .reason
+            .split(|c: char| c.is_whitespace() || c.is_control());
+        let reason = words
+            .filter(|word| !word.is_empty())
+            .collect::<Vec<_>>()
+            .join(" ");
+        if reason.chars().count() > REASON_MAX {
+            problems.add(
+                "reason",
+                "is too long",
+                format!("use at most {REASON_MAX} characters"),
+            );
+        }
+        let monitors = route::monitors(&self.monitors, names, &mut problems);
+        let severity = route::words("severity", &self.severity, &mut problems);
+        let channels = route::channels("channel", &self.channels, names, &mut problems);
+        match self.schedule(now) {
+            Ok(schedule) => problems.or(Silence {
+                id,
+                maintenance,
+                reason,
+                monitors,
+                severity,
+                channels,
+                schedule,
+                labels: composed_values(self.labels.clone()),
+                created_by: by.to_owned(),
+                created_at: now,
+                ended_at: None,
+            }),
+            Err(more) => {
+                problems.extend(more);
+                Err(problems)
+            }
+        }
+    }
+
+    fn schedule(&self, now: Time) -> Result<Schedule, Problems> {
+        let mut problems = self.contradictions();
+        let zone = self.zone(&mut problems);
+        let at = local("at", &self.at, &zone, &mut problems);
+        let until = local("until", &self.until, &zone, &mut problems);
+        let clock =
+            zone.to_datetime(Timestamp::from_millisecond(now.as_millis()).unwrap_or_default());
+        let start = at.map(|at| at.date.unwrap_or(clock.date()).to_datetime(at.time));
+        let cron = self.starts(start, &zone, &mut problems);
+        let end_date = until.and_then(|until| Some(until.date?.to_datetime(until.time)));
+        if cron.is_some() && end_date.is_some() {
+            problems.add(
+                "until",
+                format!("`{}` has a date, but the silence repeats", self.until),
+                "give a time of day, such as 07:00, or --for",
+            );
+        }
+        problems.or(())?;
+
+        let end = until.map_or(End::After(self.span.unwrap_or_default()), |until| {
+            End::At(until.time)
+        });
+        let has_date = at.is_some_and(|at| at.date.is_some());
+        let window = |start: DateTime| {
+            let mut window = end.window(start, &zone)?;
+            if let Some(end) = end_date {
+                window.ends_at = readings(end, &zone)?.1;
+            }
+            Some(window)
+        };
+        let first = match (start, end) {
+            (None, End::After(span)) => Some(Window {
+                starts_at: now,
+                ends_at: now + span,
+            }),
+            (None, End::At(_)) => window(clock).map(|window| Window {
+                starts_at: now,
+                ..window
+            }),
+            (Some(start), _) if has_date => window(start),
+            // Today, unless that is over.
+            (Some(start), _) => window(start)
+                .filter(|today| today.ends_at > now)
+                .or_else(|| window(start.tomorrow().ok()?)),
+        };
+        let first = first.filter(|first| first.starts_at < first.ends_at);
+        let schedule = first.map(|first| match cron {
+            Some(cron) => Schedule::Repeated {
+                cron,
+                end,
+                from: if has_date {
+                    first.starts_at.floor(Duration::from_mins(1))
+                } else {
+                    Time::EPOCH
+                },
+            },
+            None => Schedule::Once(first),
+        });
+        self.bounded(schedule, now)
+    }
+
+    /// Settings that need, or exclude, each other.
+    fn contradictions(&self) -> Problems {
+        let mut problems = Problems::none();
+        match (self.span, self.until.is_empty()) {
+            (None, true) => problems.add(
+                "for",
+                "the silence has no end",
+                "give --for 2h, or --until 07:00",
+            ),
+            (Some(_), false) => {
+                problems.add("until", "is given beside --for", "give one of the two")
+            }
+            _ => {}
+        }
+        if !self.cron.is_empty() && (!self.at.is_empty() || !self.every.is_empty()) {
+            problems.add(
+                "cron",
+                "is given beside --at or --every",
+                "give the start in one way",
+            );
+        } else if !self.every.is_empty() && self.at.is_empty() {
+            problems.add("every", "needs a start", "add --at, such as --at 22:00");
+        }
+        problems
+    }
+
+    fn zone(&self, problems: &mut Problems) -> TimeZone {
+        match self.time_zone.trim() {
+            "" => TimeZone::UTC,
+            name => TimeZone::get(name).unwrap_or_else(|_| {
+                problems.add(
+                    "tz",
+                    format!("`{name}` is no time zone of the IANA database"),
+                    "write one such as Europe/Berlin, or UTC",
+                );
+                TimeZone::UTC
+            }),
+        }
+    }
+
+    /// When it starts again and again, if it does.
+    fn starts(
+        &self,
+        first: Option<DateTime>,
+        zone: &TimeZone,
+        problems: &mut Problems,
+    ) -> Option<Cron> {
+        let expression = match self.every.trim().to_lowercase().as_str() {
+            "" if self.cron.is_empty() => return None,
+            "" => self.cron.clone(),
+            "daily" => first?.strftime("%-M %-H * * *").to_string(),
+            "weekly" => first?.strftime("%-M %-H * * %a").to_string(),
+            other => {
+                problems.add(
+                    "every",
+                    format!("`{other}` is not known"),
+                    "use daily or weekly, or --cron",
+                );
+                return None;
+            }
+        };
+        let cron = Cron::parse(&expression, zone.iana_name().unwrap_or(TIME_ZONE_DEFAULT));
+        cron.map_err(|error| {
+            problems.add(
+                "cron",
+                error.to_string(),
+                "write five fields, such as '30 2 * * sun'",
+            )
+        })
+        .ok()
+    }
+
+    /// Refuses what never holds, and what holds for too long; windows that touch count as one.
+    fn bounded(&self, schedule: Option<Schedule>, now: Time) -> Result<Schedule, Problems> {
+        let mut problems = Problems::none();
+        let (field, value) = match self.span {
+            Some(span) => ("for", crate::duration::format(span)),
+            None => ("until", self.until.clone()),
+        };
+        let unbroken = |schedule: &Schedule| {
+            let mut windows = schedule.windows_after(now);
+            let Window {
+                starts_at,
+                mut ends_at,
+            } = windows.next()?;
+            while ends_at.since(starts_at) <= LONGEST
+                && let Some(next) = windows.next().filter(|next| next.starts_at <= ends_at)
+            {
+                ends_at = ends_at.max(next.ends_at);
+            }
+            Some(ends_at.since(starts_at))
+        };
+        match schedule.and_then(|schedule| Some((unbroken(&schedule)?, schedule))) {
+            Some((span, schedule)) if span <= LONGEST => return Ok(schedule),
+            Some(_) => problems.add(
+                field,
+                format!("with `{value}` it holds for more than 30 days without a break"),
+                "end it sooner, or pause the monitor",
+            ),
+            None => problems.add(
+                field,
+                format!("with `{value}` it is over before it begins"),
+                "give an end after its start and after now; mind --tz",
+            ),
+        }
+        Err(problems)
+    }
+}
+
+fn local(field: &str, given: &str, zone: &TimeZone, problems: &mut Problems) -> Option<Local> {
+    if given.is_empty() {
+        return None;
+    }
+    let text = given.split_whitespace().collect::<Vec<_>>().join(" ");
+    let with_offset = text.parse().map(|stamp| zone.to_datetime(stamp));
+    let full = with_offset
+        .or_else(|_| text.parse())
+        .or_else(|_| DateTime::strptime("%Y-%m-%d %H:%M", &text));
+    let time = || {
+        ["%H:%M", "%H:%M:%S"]
+            .iter()
+            .find_map(|form| civil::Time::strptime(form, &text).ok())
+    };
+    let read = match full {
+        Ok(full) => Some(Local {
+            date: Some(full.date()),
+            time: full.time(),
+        }),
+        Err(_) => time().map(|time| Local { date: None, time }),
+    };
+    if read.is_none() {
+        problems.add(
+            field,
+            format!("`{text}` is no time"),
+            "write 22:00, or '2027-03-28 02:30'; midnight is 00:00",
+        );
+    }
+    read
+}

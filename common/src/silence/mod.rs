@@ -1,0 +1,118 @@
+//! Silences: times in which messages wait. Quiet hours are a silence that repeats, maintenance is one with
+//! a name.
+//!
+//! This module says when a silence holds. [`crate::notify::matching`] says for whom, and
+//! [`crate::notify::silenced`] what becomes of the messages.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::id::{ChannelId, SilenceId};
+use crate::monitor::Severity;
+use crate::name::Name;
+use crate::time::Time;
+
+mod draft;
+mod schedule;
+
+pub use draft::SilenceDraft;
+pub use schedule::{End, Schedule, Window};
+
+/// Most silences that are kept; beyond them the oldest that is over goes.
+pub const SILENCES_MAX: usize = 1000;
+
+/// See the module. An empty matcher matches all.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Silence {
+    /// Its id.
+    pub id: SilenceId,
+    /// The name of planned work.
+    pub maintenance: Option<Name>,
+    /// Why, for people.
+    pub reason: String,
+    /// Monitors and heartbeats, by name.
+    pub monitors: Vec<Name>,
+    /// Labels that they must have.
+    pub labels: BTreeMap<String, String>,
+    /// Severities of messages.
+    pub severity: Vec<Severity>,
+    /// Channels.
+    pub channels: Vec<ChannelId>,
+    /// When it holds.
+    pub schedule: Schedule,
+    /// Who made it.
+    pub created_by: String,
+    /// When; it holds no earlier.
+    pub created_at: Time,
+    /// When it was ended by hand.
+    pub ended_at: Option<Time>,
+}
+
+impl Silence {
+    /// Its windows that end after a time, in order.
+    pub fn windows_after(&self, time: Time) -> impl Iterator<Item = Window> {
+        let end = self.ended_at.unwrap_or(Time::FAR_FUTURE);
+        let windows = self.schedule.windows_after(time.max(self.created_at));
+        let cut = move |window: Window| Window {
+            starts_at: window.starts_at.max(self.created_at),
+            ends_at: window.ends_at.min(end),
+        };
+        windows
+            .map(cut)
+            .take_while(move |window| window.starts_at.max(time) < end)
+    }
+
+    /// The end of the window that a time lies in.
+    #[must_use]
+    pub fn holds_until(&self, time: Time) -> Option<Time> {
+        let next = self.windows_after(time).next()?;
+        (next.starts_at <= time).then_some(next.ends_at)
+    }
+
+    /// Whether it has held at some time up to `now`.
+    #[must_use]
+    pub fn has_begun(&self, now: Time) -> bool {
+        self.windows_after(self.created_at)
+            .next()
+            .is_some_and(|first| first.starts_at <= now)
+    }
+
+    /// Whether it will never hold again.
+    #[must_use]
+    pub fn is_over(&self, now: Time) -> bool {
+        self.windows_after(now).next().is_none()
+    }
+
+    /// What people call it: its name, or the random end of its id.
+    #[must_use]
+    pub fn name(&self) -> String {
+        let [.., a, b, c, d] = *self.id.as_bytes();
+        let short = || format!("{:08x}", u32::from_be_bytes([a, b, c, d]));
+        self.maintenance
+            .as_ref()
+            .map_or_else(short, ToString::to_string)
+    }
+
+    /// `maintenance` or `silence`.
+    #[must_use]
+    pub const fn kind(&self) -> &'static str {
+        if self.maintenance.is_some() {
+            "maintenance"
+        } else {
+            "silence"
+        }
+    }
+}
+
+impl fmt::Display for Silence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind(), self.name())?;
+        match self.reason.as_str() {
+            "" => Ok(()),
+            reason => write!(f, " ({reason})"),
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

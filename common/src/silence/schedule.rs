@@ -1,0 +1,107 @@
+//! When a silence holds. Where a local time is missing or comes twice, a window covers both readings: the
+//! planned work of that night must not page, whichever of them its own scheduler takes.
+
+use std::fmt;
+use std::time::Duration;
+
+use jiff::civil::{self, DateTime};
+use jiff::tz::TimeZone;
+
+use crate::duration;
+use crate::heartbeat::Cron;
+use crate::time::Time;
+
+/// More than any zone moves its clocks by.
+const CLOCK_CHANGE_MAX: Duration = Duration::from_hours(3);
+
+/// A span from its start up to, but not with, its end.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Window {
+    /// Its start.
+    pub starts_at: Time,
+    /// Its end.
+    pub ends_at: Time,
+}
+
+/// See the module.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Schedule {
+    /// One window.
+    Once(Window),
+    /// A window at each time of an expression.
+    Repeated {
+        /// When they start.
+        cron: Cron,
+        /// None starts before this.
+        from: Time,
+        /// When each ends.
+        end: End,
+    },
+}
+
+/// When a window ends.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum End {
+    /// So long after its start.
+    After(Duration),
+    /// When clocks next show this.
+    At(civil::Time),
+}
+
+impl End {
+    /// The window that starts at a local time.
+    pub(super) fn window(self, start: DateTime, zone: &TimeZone) -> Option<Window> {
+        let (starts_at, later) = readings(start, zone)?;
+        let ends_at = match self {
+            Self::After(span) => later + span,
+            Self::At(time) if time > start.time() => {
+                readings(start.date().to_datetime(time), zone)?.1
+            }
+            Self::At(time) => readings(start.date().tomorrow().ok()?.to_datetime(time), zone)?.1,
+        };
+        Some(Window { starts_at, ends_at })
+    }
+}
+
+impl Schedule {
+    /// The windows that end after a time, in order.
+    pub(super) fn windows_after(&self, time: Time) -> impl Iterator<Item = Window> {
+        let all: Box<dyn Iterator<Item = Window>> = match self {
+            Self::Once(window) => Box::new(std::iter::once(*window)),
+            Self::Repeated { cron, from, end } => {
+                let longest = match end {
+                    End::After(span) => *span,
+                    End::At(_) => Duration::from_hours(24),
+                };
+                let starts = cron.local_times_after((time - longest).max(*from) - CLOCK_CHANGE_MAX);
+                let windows = starts.map_while(|start| end.window(start, cron.zone()));
+                Box::new(windows.filter(|window| window.starts_at >= *from))
+            }
+        };
+        all.filter(move |window| window.ends_at > time)
+    }
+}
+
+impl fmt::Display for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self::Repeated { cron, end, .. } = self else {
+            return f.write_str("once");
+        };
+        write!(f, "{} ", cron.expression())?;
+        match end {
+            End::After(span) => write!(f, "for {}", duration::format(*span))?,
+            End::At(time) => write!(f, "until {}", time.strftime("%H:%M"))?,
+        }
+        write!(f, ", {}", cron.time_zone())
+    }
+}
+
+/// The earlier and the later moment that a local time may mean; mostly the same.
+pub(super) fn readings(local: DateTime, zone: &TimeZone) -> Option<(Time, Time)> {
+    let ambiguous = zone.to_ambiguous_timestamp(local);
+    let time = |stamp: jiff::Timestamp| Time::from_millis(stamp.as_millisecond());
+    Some((
+        time(ambiguous.earlier().ok()?),
+        time(ambiguous.later().ok()?),
+    ))
+}

@@ -1,0 +1,65 @@
+//! `vigilmon route test MONITOR`: a test to every channel that would hear of it, at once or by a step.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use vigilmon_proto::v1;
+
+use crate::client::Client;
+use crate::failure::{Failure, exit};
+use crate::format;
+use crate::output::{self, Format};
+
+/// Sends and prints; the exit code.
+pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
+    let answer = super::explain::ask(monitor, client).await?;
+    let heard = answer
+        .explanations
+        .iter()
+        .chain(&answer.warnings)
+        .flat_map(|one| &one.heard);
+    let channels: BTreeSet<&String> = heard.map(|heard| &heard.channel).collect();
+    if channels.is_empty() {
+        let hint = format!("`vigilmon route explain {monitor}` says why");
+        return Err(Failure::new(
+            exit::FAILED,
+            format!("nobody is told when {monitor} fails"),
+            hint,
+        ));
+    }
+    let test = async |channel: &String| {
+        let request = v1::TestChannelRequest {
+            project: client.project.clone(),
+            r#ref: channel.clone(),
+        };
+        match client
+            .channels()
+            .test(request)
+            .await
+            .map(tonic::Response::into_inner)
+        {
+            Ok(answer) => (channel.clone(), answer.delivered, answer.detail),
+            Err(status) => (channel.clone(), false, status.message().to_owned()),
+        }
+    };
+    let tests = join_all(channels.into_iter().map(test)).await;
+    match format {
+        Format::Table => {
+            for (channel, delivered, detail) in &tests {
+                let head = if *delivered { "ok    " } else { "fail  " };
+                output::lines(&format::wrapped(head, &format!("{channel}: {detail}")));
+            }
+        }
+        format => {
+            let rows = tests.iter().map(|(channel, delivered, detail)| json!({ "channel": channel, "delivered": delivered, "detail": detail }));
+            output::data(format, &rows.collect::<Value>());
+        }
+    }
+    let all_arrived = tests.iter().all(|(_, delivered, _)| *delivered);
+    Ok(if all_arrived {
+        exit::DONE
+    } else {
+        exit::FAILED
+    })
+}

@@ -1,0 +1,124 @@
+//! A silence as it is shown: its windows in the zone of whoever looks.
+
+use std::collections::BTreeMap;
+
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+use serde_json::{Value, json};
+use vigilmon_proto::v1;
+
+use crate::format;
+
+const DAY_AND_TIME: &str = "%a %Y-%m-%d %H:%M";
+
+pub(super) fn title(one: &v1::Silence) -> String {
+    format!(
+        "{} {}",
+        if one.planned {
+            "maintenance"
+        } else {
+            "silence"
+        },
+        one.name
+    )
+}
+
+/// With at most so many windows.
+pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
+    let mut lines = vec![format!("{}, by {}", title(one), one.creator)];
+    let mut say = |label: &str, value: &str| {
+        if !value.is_empty() {
+            lines.extend(format::wrapped(&format!("  {label:<10}"), value));
+        }
+    };
+    let matching = one.r#match.clone().unwrap_or_default();
+    let labels = labels(&matching)
+        .into_iter()
+        .map(|(key, value)| format!("{key}={value}"));
+    say("reason", &one.reason);
+    if matching == v1::SilenceMatch::default() {
+        say("monitors", "all");
+    }
+    say("monitors", &matching.monitors.join(", "));
+    say("labels", &labels.collect::<Vec<_>>().join(", "));
+    say("severity", &severities(&matching).join(", "));
+    say("channels", &matching.channels.join(", "));
+    if one.next.len() > 1 {
+        say("repeats", &one.schedule);
+    }
+    for (place, window) in one.next.iter().take(windows).enumerate() {
+        let (start, end) = (local(window.start_time), local(window.end_time));
+        let end_form = if start.date() == end.date() {
+            "%H:%M"
+        } else {
+            DAY_AND_TIME
+        };
+        let text = format!(
+            "{} to {} {}",
+            start.strftime(DAY_AND_TIME),
+            end.strftime(end_form),
+            end.strftime("%Z")
+        );
+        say(
+            if place == 0 && one.active {
+                "now"
+            } else {
+                "next"
+            },
+            &text,
+        );
+    }
+    if one.end_time.is_some() {
+        say(
+            "ended",
+            &local(one.end_time)
+                .strftime(&format!("{DAY_AND_TIME} %Z"))
+                .to_string(),
+        );
+    }
+    lines
+}
+
+pub(super) fn to_json(one: &v1::Silence) -> Value {
+    let matching = one.r#match.clone().unwrap_or_default();
+    let window = |window: &v1::SilenceWindow| {
+        json!({
+            "starts_at": format::time_json(window.start_time.as_ref()),
+            "ends_at": format::time_json(window.end_time.as_ref()),
+        })
+    };
+    json!({
+        "id": one.id,
+        "name": one.name,
+        "planned": one.planned,
+        "active": one.active,
+        "reason": format::text(&one.reason),
+        "monitors": matching.monitors,
+        "labels": labels(&matching),
+        "severity": severities(&matching),
+        "channels": matching.channels,
+        "schedule": one.schedule,
+        "next": one.next.iter().map(window).collect::<Value>(),
+        "created_by": one.creator,
+        "created_at": format::time_json(one.create_time.as_ref()),
+        "ended_at": format::time_json(one.end_time.as_ref()),
+    })
+}
+
+fn labels(matching: &v1::SilenceMatch) -> BTreeMap<&String, &String> {
+    matching.labels.iter().collect()
+}
+
+fn severities(matching: &v1::SilenceMatch) -> Vec<String> {
+    matching
+        .severities
+        .iter()
+        .copied()
+        .map(format::severity)
+        .collect()
+}
+
+fn local(at: Option<prost_types::Timestamp>) -> Zoned {
+    let at = Timestamp::from_second(at.unwrap_or_default().seconds);
+    at.unwrap_or_default().to_zoned(TimeZone::system())
+}

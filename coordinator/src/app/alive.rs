@@ -1,0 +1,43 @@
+//! Tells an outside watcher that this coordinator could raise an alarm now. Where it could not, it says
+//! nothing, and the watcher misses it.
+
+use std::time::Duration;
+
+use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::engine::Handle;
+use crate::options::Alive;
+
+/// How long the self-check may take, and the watcher's answer.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Runs until `stop`. The URL is the operator's own setting, so no address policy holds for it.
+pub(super) async fn run(
+    alive: Alive,
+    engine: Handle,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    let client = reqwest::Client::builder().timeout(TIMEOUT).referer(false);
+    let client = client
+        .user_agent(concat!("Vigilmon/", env!("CARGO_PKG_VERSION")))
+        .build()?;
+    let mut ticks = interval(alive.every);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let report = async {
+        loop {
+            ticks.tick().await;
+            if timeout(TIMEOUT, engine.can_alert()).await != Ok(true) {
+                tracing::error!("alive URL not fetched: engine, store or notifier does not answer");
+                continue;
+            }
+            let answer = client.get(alive.url.expose()).send().await;
+            if let Err(error) = answer.and_then(reqwest::Response::error_for_status) {
+                let error = format!("{:#}", anyhow::Error::from(error.without_url()));
+                tracing::warn!(error, "alive URL failed");
+            }
+        }
+    };
+    stop.run_until_cancelled(report).await;
+    Ok(())
+}

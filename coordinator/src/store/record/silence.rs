@@ -1,0 +1,93 @@
+//! Silences as records.
+
+use std::time::Duration;
+
+use vigilmon_common::heartbeat::Cron;
+use vigilmon_common::id::{ChannelId, SilenceId};
+use vigilmon_common::silence::{End, Schedule, Silence, Window};
+
+use super::{Invalid, Stored, id, millis, name, pb, raw, time, word};
+
+impl Stored for Silence {
+    type Message = pb::Silence;
+    const NAME: &'static str = "silence";
+
+    fn to_message(&self) -> pb::Silence {
+        let (from, cron, end) = match &self.schedule {
+            Schedule::Once(one) => (
+                one.starts_at,
+                None,
+                End::After(one.ends_at.since(one.starts_at)),
+            ),
+            Schedule::Repeated { cron, from, end } => (*from, Some(cron), *end),
+        };
+        let (span, until) = match end {
+            End::After(span) => (span, None),
+            End::At(time) => (Duration::ZERO, Some(time.to_string())),
+        };
+        pb::Silence {
+            id: raw(self.id.as_bytes()),
+            maintenance: self.maintenance.as_ref().map(ToString::to_string),
+            reason: self.reason.clone(),
+            monitors: self.monitors.iter().map(ToString::to_string).collect(),
+            labels: self.labels.clone().into_iter().collect(),
+            severity: self.severity.iter().map(ToString::to_string).collect(),
+            channels: self
+                .channels
+                .iter()
+                .map(|one| raw(one.as_bytes()))
+                .collect(),
+            from_ms: from.as_millis(),
+            cron: cron.map_or("", Cron::expression).to_owned(),
+            time_zone: cron.map_or("", Cron::time_zone).to_owned(),
+            span_ms: u64::try_from(span.as_millis()).unwrap_or(u64::MAX),
+            until,
+            created_by: self.created_by.clone(),
+            created_ms: self.created_at.as_millis(),
+            ended_ms: millis(self.ended_at),
+        }
+    }
+
+    fn from_message(m: pb::Silence) -> Result<Self, Invalid> {
+        let (from, span) = (time(m.from_ms), Duration::from_millis(m.span_ms));
+        let schedule = match m.cron.as_str() {
+            "" => Schedule::Once(Window {
+                starts_at: from,
+                ends_at: from + span,
+            }),
+            cron => Schedule::Repeated {
+                cron: Cron::parse(cron, &m.time_zone)
+                    .map_err(|error| Invalid(error.to_string()))?,
+                from,
+                end: m
+                    .until
+                    .as_deref()
+                    .map(word)
+                    .transpose()?
+                    .map_or(End::After(span), End::At),
+            },
+        };
+        let channels = m.channels.iter().map(|one| id(one, ChannelId::from_bytes));
+        Ok(Self {
+            id: id(&m.id, SilenceId::from_bytes)?,
+            maintenance: m.maintenance.as_deref().map(name).transpose()?,
+            reason: m.reason,
+            monitors: m
+                .monitors
+                .iter()
+                .map(|one| name(one))
+                .collect::<Result<_, _>>()?,
+            labels: m.labels.into_iter().collect(),
+            severity: m
+                .severity
+                .iter()
+                .map(|one| word(one))
+                .collect::<Result<_, _>>()?,
+            channels: channels.collect::<Result<_, _>>()?,
+            schedule,
+            created_by: m.created_by,
+            created_at: time(m.created_ms),
+            ended_at: m.ended_ms.map(time),
+        })
+    }
+}

@@ -1,0 +1,77 @@
+//! Silences that come, and as they are answered.
+
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::silence::{Schedule, Silence, SilenceDraft, Window};
+use vigilmon_common::time::Time;
+
+use super::route::{channel_name, severities};
+use super::{span, timestamp};
+use crate::v1;
+
+/// Windows of an answer.
+const NEXT: usize = 3;
+
+/// The draft that came.
+///
+/// # Errors
+/// What has no form in a draft.
+pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, Problems> {
+    let mut problems = Problems::none();
+    let matching = wire.r#match.unwrap_or_default();
+    let severity = severities(&matching.severities, &mut problems);
+    problems.or(SilenceDraft {
+        maintenance: wire.maintenance,
+        reason: wire.reason,
+        monitors: matching.monitors,
+        labels: matching.labels.into_iter().collect(),
+        severity,
+        channels: matching.channels,
+        at: wire.at,
+        every: wire.every,
+        cron: wire.cron,
+        span: wire.duration.map(|given| span(&given).unwrap_or_default()),
+        until: wire.until,
+        time_zone: wire.time_zone,
+    })
+}
+
+/// A silence as it stands now.
+#[must_use]
+pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::Silence {
+    let window = |one: Window| v1::SilenceWindow {
+        start_time: Some(timestamp(one.starts_at)),
+        end_time: Some(timestamp(one.ends_at)),
+    };
+    let ran_out = match silence.schedule {
+        Schedule::Once(only) => Some(only.ends_at).filter(|end| *end <= now),
+        Schedule::Repeated { .. } => None,
+    };
+    v1::Silence {
+        id: silence.id.to_string(),
+        name: silence.name(),
+        planned: silence.maintenance.is_some(),
+        reason: silence.reason.clone(),
+        r#match: Some(v1::SilenceMatch {
+            monitors: silence.monitors.iter().map(ToString::to_string).collect(),
+            labels: silence.labels.clone().into_iter().collect(),
+            severities: silence
+                .severity
+                .iter()
+                .map(|one| v1::Severity::from(*one).into())
+                .collect(),
+            channels: silence
+                .channels
+                .iter()
+                .map(|one| channel_name(*one, routing))
+                .collect(),
+        }),
+        schedule: silence.schedule.to_string(),
+        next: silence.windows_after(now).take(NEXT).map(window).collect(),
+        active: silence.holds_until(now).is_some(),
+        creator: silence.created_by.clone(),
+        create_time: Some(timestamp(silence.created_at)),
+        end_time: silence.ended_at.or(ran_out).map(timestamp),
+        matches_nothing: false,
+    }
+}

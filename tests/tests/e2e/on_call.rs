@@ -1,0 +1,92 @@
+//! Reminders, drills and the watcher outside, as `docs/alerting.md` sets them up.
+
+use std::time::{Duration, Instant};
+
+use vigilmon_tests::docs::{self, Reader};
+use vigilmon_tests::postgres::Postgres;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::heartbeats::{Ward, pass, ping};
+use crate::scene::{HOOK, SOON};
+
+#[test]
+fn the_manual_leads_to_a_drill_that_reaches_everybody_or_fails() {
+    let (up, reader) = (Up::start(&Options::new()), Reader::new());
+    let [site, team, phone] = [(); 3].map(|()| Target::start());
+    team.behave(Behaviour::body("ok"));
+    reader.link(&up.data(), "vigilmon-data");
+    let lines = docs::blocks("alerting.md", "sh")
+        .concat()
+        .replace("https://api.example.com/health", &site.url())
+        .replace(
+            "https://hooks.slack.com/services/T0001/B0001/abcdefgh",
+            &team.url(),
+        )
+        .replace("https://ntfy.example.com/on-call", &phone.url());
+    let said = reader.types(&lines);
+    assert!(
+        said.contains("ok    phone") && said.contains("ok    team"),
+        "{said}"
+    );
+    assert_eq!([team.hits().len(), phone.hits().len()], [1, 1]);
+
+    phone.behave(Behaviour::status(500));
+    let drill = up.cli().run(&["route", "test", "api"]);
+    assert!(
+        drill.code == 1 && drill.out.contains("fail  phone") && drill.out.contains("ok    team"),
+        "{drill:?}"
+    );
+    assert!(
+        reader
+            .types("vigilmon export --to all.yaml; vigilmon apply -f all.yaml")
+            .contains("no changes")
+    );
+}
+
+#[test]
+fn reminders_have_keys_of_their_own_outlive_a_restart_and_end_with_the_acknowledgement() {
+    let mut ward = Ward::start();
+    ward.cli
+        .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1s"]);
+    ping(&format!("{}/fail", ward.add("job", &["--every", "1h"])));
+    let first = ward.wait_for("incident.reminder", "job");
+    ward.up.start_again(&Options::coordinator());
+    wait::until_true("another one comes", SOON, || ward.told("job").len() > 2);
+
+    ward.cli.ok(&["incident", "ack", first.incident()]);
+    ward.wait_for("incident.updated", "job");
+    let deliveries = || ward.cli.json(&["channel", "deliveries", HOOK]).to_string();
+    wait::until_a_command_says("the next is withdrawn", SOON, || {
+        deliveries().contains("before this reminder was due")
+    });
+    assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));
+    assert_eq!(ward.told("job").last().unwrap(), "incident.updated");
+    assert!(ward.cli.json(&["route", "edit", "all", "--remind", "0s"])["remind_seconds"].is_null());
+}
+
+#[test]
+fn another_vigilmon_misses_a_coordinator_that_runs_but_cannot_store() {
+    let (watcher, mut postgres) = (Ward::start(), Postgres::start());
+    let url = watcher.add("vigilmon", &["--every", "1h"]);
+    let pings = || watcher.show("vigilmon")["pings"].as_u64().unwrap();
+    let options = Options::coordinator()
+        .embedded()
+        .args(&["--store", &postgres.url()]);
+    let mut up = Up::start(&options.args(&["--alive-url", &url, "--alive-every", "1s"]));
+    wait::until_a_command_says("it pings", SOON, || pings() >= 2);
+
+    postgres.stop();
+    let before = pings();
+    pass(Instant::now(), Duration::from_secs(4));
+    assert!(pings() <= before + 1, "only one that was under way");
+    postgres.start_again();
+    wait::until_a_command_says("it pings again", SOON, || pings() > before + 1);
+
+    drop(watcher);
+    wait::until_true("a failure is logged", SOON, || {
+        up.process().log().contains("alive URL failed")
+    });
+    assert!(!up.process().log().contains(url.rsplit('/').next().unwrap()));
+}

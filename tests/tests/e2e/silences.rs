@@ -1,0 +1,230 @@
+//! Messages wait in a silence: none is lost, none comes twice, and operators learn why one did not come.
+
+use std::fs;
+
+use serde_json::Value;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::wait;
+
+use crate::heartbeats::{Ward, ping, time};
+use crate::scene::{HOOK, MAIL, SOON, Scene, wall};
+use crate::visit::Visit;
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+/// Waits until the webhook's deliveries have this text.
+#[track_caller]
+fn deliveries_say(scene: &Scene, text: &str) {
+    wait::until_a_command_says(text, SOON, || {
+        scene
+            .cli
+            .json(&["channel", "deliveries", HOOK])
+            .to_string()
+            .contains(text)
+    });
+}
+
+#[test]
+fn what_breaks_in_its_maintenance_is_told_at_its_end_if_it_is_still_down() {
+    let scene = Scene::start();
+    let [stays, mends, earlier] = ["stays", "mends", "earlier"].map(|name| {
+        let target = Target::start();
+        scene.watch(name, &target.url(), &["--label", "team=db"]);
+        target
+    });
+    earlier.behave(Behaviour::status(503));
+    scene.wait_for("incident.opened", "earlier");
+    scene.cli.ok(&words(
+        "maintenance add upgrade --label team=db --for 1h --reason <b>disks",
+    ));
+
+    earlier.behave(Behaviour::well());
+    scene.wait_for("incident.resolved", "earlier");
+    for (name, target) in [("stays", &stays), ("mends", &mends)] {
+        target.behave(Behaviour::status(503));
+        scene.wait_for_status(name, "down");
+    }
+    mends.behave(Behaviour::well());
+    scene.wait_for_status("mends", "up");
+    deliveries_say(&scene, "held by maintenance upgrade (<b>disks)");
+    for line in ["monitor show stays", "route explain stays"] {
+        assert!(
+            scene.cli.ok(&words(line)).contains("maintenance upgrade"),
+            "{line}"
+        );
+    }
+    assert!(
+        !scene
+            .cli
+            .ok(&words("monitor show witness"))
+            .contains("maintenance")
+    );
+    let open = &scene.cli.rows(&words("incident list --open"))[0];
+    let page = Visit::begin(&scene.up, "viewer")
+        .look(&format!("/incidents/{}", open["id"].as_str().unwrap()))
+        .body;
+    assert!(
+        page.contains("Messages wait") && !page.contains("<b>disks"),
+        "{page}"
+    );
+    assert_eq!(scene.told("stays"), [""; 0]);
+
+    scene.cli.ok(&words("maintenance remove upgrade"));
+    scene.wait_for("incident.opened", "stays");
+    deliveries_say(&scene, "over before the silence");
+    scene.let_slots_pass(2);
+    assert_eq!(scene.told("stays"), ["incident.opened"]);
+    assert_eq!(scene.told("mends"), [""; 0]);
+    assert_eq!(
+        scene.told("earlier"),
+        ["incident.opened", "incident.resolved"]
+    );
+    assert_eq!(scene.cli.rows(&words("maintenance list")).len(), 0);
+    assert!(scene.cli.rows(&words("maintenance list --all"))[0]["ended_at"].is_string());
+    assert!(
+        scene
+            .cli
+            .json(&["audit"])
+            .to_string()
+            .contains("maintenance.remove")
+    );
+}
+
+#[test]
+fn a_silence_ends_by_itself() {
+    let ward = Ward::start();
+    let url = ward.add("job", &["--every", "1h"]);
+    let silence = ward.cli.json(&words("silence add --monitor job --for 4s"));
+    ping(&format!("{url}/fail"));
+    let told = wall(ward.wait_for("incident.opened", "job").at).as_millis();
+    assert!(i64::try_from(told).unwrap() >= time(&silence["next"][0], "ends_at").as_millis());
+}
+
+#[test]
+fn a_warning_waits_too_and_is_told_only_while_it_is_true() {
+    let (scene, slow) = (Scene::start(), Target::start());
+    slow.behave(Behaviour {
+        after: std::time::Duration::from_millis(100),
+        ..Behaviour::well()
+    });
+    scene.cli.ok(&words("maintenance add quiet --for 1h"));
+    for name in ["slow", "paused"] {
+        scene.cli.ok(&words(&format!(
+            "monitor add {name} --http {} --every 1s --timeout 1s --degraded-latency 50ms",
+            slow.url()
+        )));
+        scene.wait_for_status(name, "degraded");
+    }
+    scene.cli.ok(&words("monitor pause paused"));
+    assert_eq!(scene.messages(), 0);
+
+    scene.cli.ok(&words("maintenance remove quiet"));
+    scene.wait_for("monitor.degraded", "slow");
+    scene.cli.ok(&words("monitor pause slow"));
+    scene.wait_for("monitor.degraded_cleared", "slow");
+    deliveries_say(&scene, "no longer true");
+    assert_eq!(scene.told("paused"), [""; 0]);
+}
+
+#[test]
+fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
+    let mut scene = Scene::start();
+    let nights = format!(
+        "silence add --channel {MAIL} --severity Warning,info --at 2099-01-01T22:00 --until 07:00 --every daily"
+    );
+    let made = scene
+        .up
+        .cli()
+        .env("TZ", "Europe/Berlin")
+        .json(&words(&nights));
+    scene.restart();
+    assert_eq!(
+        scene.cli.json(&words("silence list")),
+        Value::from(vec![made.clone()])
+    );
+    let listed = scene
+        .up
+        .cli()
+        .env("TZ", "Asia/Kathmandu")
+        .ok(&words("silence list"));
+    assert!(
+        listed.contains("Sun 2099-01-04 02:45 to 11:45 +0545"),
+        "{listed}"
+    );
+    scene
+        .cli
+        .ok(&["silence", "remove", made["name"].as_str().unwrap()]);
+
+    let wrong = scene
+        .cli
+        .run(&words("silence add --monitor none --tz Mars --at noon"));
+    assert!(
+        ["`none`", "`Mars`", "`noon`", "--for"]
+            .iter()
+            .all(|part| wrong.err.contains(part)),
+        "{wrong:?}"
+    );
+    let viewer = scene.cli.ok(&words("token add --role viewer --label wall"));
+    let denied = scene
+        .cli
+        .run(&["--token", viewer.trim(), "silence", "add", "--for", "1h"]);
+    assert!(denied.err.contains("viewer may not"), "{denied:?}");
+    assert_eq!(
+        scene.cli.rows(&words("silence list --all")).len(),
+        0,
+        "what never began leaves no record"
+    );
+    assert!(
+        scene
+            .cli
+            .run(&words("silence add --label team=none --for 1h"))
+            .err
+            .contains("no monitor or heartbeat matches")
+    );
+}
+
+/// Killed before, in and after the commits that end the silence and release the message.
+#[test]
+fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
+    let points = [
+        "history-before-commit",
+        "history-after-commit",
+        "after-history",
+        "before-ack",
+        "state-before-commit",
+        "state-after-commit",
+        "before-commit",
+        "after-commit",
+        "before-send",
+        "after-send",
+    ];
+    let mut scene = Scene::start();
+    let (target, armed) = (Target::start(), scene.up.folder().join("armed"));
+    scene.watch("site", &target.url(), &[]);
+    for (round, point) in points.into_iter().enumerate() {
+        let options = crate::scene::options(&scene.mail);
+        scene
+            .up
+            .start_again(&options.fault(&format!("{point}@{}", armed.display())));
+        scene.cli.ok(&words("maintenance add work --for 1h"));
+        target.behave(Behaviour::status(503));
+        scene.wait_for_status("site", "down");
+        assert_eq!(scene.told("site").len(), 2 * round, "{point}");
+
+        fs::write(&armed, "").unwrap();
+        let _may_die = scene.cli.run(&words("maintenance remove work"));
+        scene.up.process().wait(SOON);
+        fs::remove_file(&armed).unwrap();
+        scene.restart();
+        let _may_be_done = scene.cli.run(&words("maintenance remove work"));
+        wait::until_true(point, SOON, || scene.told("site").len() > 2 * round);
+        target.behave(Behaviour::well());
+        wait::until_true(point, SOON, || scene.told("site").len() > 2 * round + 1);
+    }
+    assert_eq!(
+        scene.told("site"),
+        ["incident.opened", "incident.resolved"].repeat(points.len())
+    );
+}
