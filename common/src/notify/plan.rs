@@ -113,10 +113,17 @@ fn apply_silences(
         kind,
         TransitionKind::Acknowledged | TransitionKind::Resolved
     );
-    if is_relief && steps::is_told(incident, row.channel) {
-        return;
-    }
-    let silence_of = |channel| matching::silenced(&Case::of(incident), Some(channel), routing, now);
+    let silence_at =
+        |channel, at| matching::silenced(&Case::of(incident), Some(channel), routing, at);
+    // Whoever may have heard of the incident, by a copy or by its updates too, hears of the relief.
+    let may_know = |channel| {
+        let was_told = incident
+            .told
+            .iter()
+            .any(|told| told.channel == channel && told.opened);
+        is_relief && (was_told || silence_at(channel, incident.decided_at).is_none())
+    };
+    let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
     row.fallback = row.fallback.filter(|to| silence_of(*to).is_none());
     let Some(by) = silence_of(row.channel) else {
         return;

@@ -134,9 +134,10 @@ fn fire(
     if let Some(by) = silenced(&Case::of(incident), Some(row.channel), routing, now) {
         return put_off(row, by);
     }
+    let mut picked = plan::picked(incident, notify, routing);
+    picked.retain(|_, events| asks_for(events, event::OPENED));
     if !steps::is_told(incident, row.channel) {
-        let picked = plan::picked(incident, notify, routing).remove(&row.channel);
-        let Some(events) = picked.filter(|events| asks_for(events, event::OPENED)) else {
+        let Some(events) = picked.remove(&row.channel) else {
             let step = Row {
                 purpose: Purpose::Step,
                 body: String::new(),
@@ -146,7 +147,9 @@ fn fire(
         };
         steps::tell(incident, row.channel, events);
     }
-    row.fallback = steps::fallback(incident, row.channel, routing, now);
+    // A fallback that is picked too has a held row of its own.
+    row.fallback =
+        steps::fallback(incident, row.channel, routing, now).filter(|to| !picked.contains_key(to));
     release(row, &body, routing, now)
 }
 

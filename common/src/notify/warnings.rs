@@ -49,12 +49,15 @@ pub fn plan(
         let row = Row {
             event: body.event.clone(),
             body: json.clone(),
-            fallback: fallback.filter(|to| !channels.contains(to) && silence_of(*to).is_none()),
+            fallback: fallback.filter(|to| !channels.contains(to)),
             ..Row::new(ids(), key, (subject.clone(), seq), channel, warning.at)
         };
         match silence_of(channel) {
             Some(by) => hold(row, by),
-            None => row,
+            None => Row {
+                fallback: row.fallback.filter(|to| silence_of(*to).is_none()),
+                ..row
+            },
         }
     };
     channels.iter().map(row).collect()
@@ -89,10 +92,6 @@ pub fn fire(
     if !state.still_warns((id, row.seq), expires_at) {
         return withdraw(row, "it is no longer true");
     }
-    // An incident says more than slow answers.
-    if expires_at.is_none() && state.incident().is_some() {
-        return later(row, now + Duration::from_mins(1));
-    }
     let severity = warning.and_then(|warning| warning.severity.parse().ok());
     let case = Case {
         severity: severity.unwrap_or(monitor.severity),
@@ -103,11 +102,17 @@ pub fn fire(
         },
         warning: None,
     };
-    match silenced(&case, Some(row.channel), routing, now) {
+    let silence_of = |channel| silenced(&case, Some(channel), routing, now);
+    match silence_of(row.channel) {
         Some(by) => put_off(row, by),
+        // An incident says more than slow answers.
+        None if expires_at.is_none() && state.incident().is_some() => {
+            later(row, now + Duration::from_mins(5))
+        }
         None => {
             state.warned_late(id, row.channel);
-            release(row, &body, routing, now)
+            let fallback = row.fallback.filter(|to| silence_of(*to).is_none());
+            release(Row { fallback, ..row }, &body, routing, now)
         }
     }
 }

@@ -248,27 +248,14 @@ impl SilenceDraft {
         .ok()
     }
 
-    /// Refuses what never holds, and what holds for too long; windows that touch count as one.
+    /// Refuses what never holds, and what holds for too long.
     fn bounded(&self, schedule: Option<Schedule>, now: Time) -> Result<Schedule, Problems> {
         let mut problems = Problems::none();
         let (field, value) = match self.span {
             Some(span) => ("for", crate::duration::format(span)),
             None => ("until", self.until.clone()),
         };
-        let unbroken = |schedule: &Schedule| {
-            let mut windows = schedule.windows_after(now);
-            let Window {
-                starts_at,
-                mut ends_at,
-            } = windows.next()?;
-            while ends_at.since(starts_at) <= LONGEST
-                && let Some(next) = windows.next().filter(|next| next.starts_at <= ends_at)
-            {
-                ends_at = ends_at.max(next.ends_at);
-            }
-            Some(ends_at.since(starts_at))
-        };
-        match schedule.and_then(|schedule| Some((unbroken(&schedule)?, schedule))) {
+        match schedule.and_then(|schedule| Some((longest_run(&schedule, now)?, schedule))) {
             Some((span, schedule)) if span <= LONGEST => return Ok(schedule),
             Some(_) => problems.add(
                 field,
@@ -283,6 +270,24 @@ impl SilenceDraft {
         }
         Err(problems)
     }
+}
+
+/// How long it holds without a break at most, in the year from its first window; windows that touch count as one.
+fn longest_run(schedule: &Schedule, now: Time) -> Option<Duration> {
+    // More than 30 days of windows that start every minute.
+    let mut windows = schedule.windows_after(now).take(50_000).peekable();
+    let mut run = *windows.peek()?;
+    let horizon = run.starts_at + Duration::from_hours(400 * 24);
+    let lengths = windows
+        .take_while(|next| next.starts_at < horizon)
+        .map(|next| {
+            if next.starts_at > run.ends_at {
+                run = next;
+            }
+            run.ends_at = run.ends_at.max(next.ends_at);
+            run.ends_at.since(run.starts_at)
+        });
+    lengths.max()
 }
 
 fn local(field: &str, given: &str, zone: &TimeZone, problems: &mut Problems) -> Option<Local> {

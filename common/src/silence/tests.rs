@@ -156,6 +156,7 @@ fn all_that_is_wrong_is_said_at_once() {
         ),
         ("for=0s", &["over before it begins"]),
         ("for=31d", &["`31d`", "30 days"]),
+        ("cron=0 0 * 2,6,7 *;for=1d", &["without a break"]),
         ("cron=0 * * * *;for=1h", &["without a break"]),
         ("cron=0 3 * * *;until=2027-02-01 10:00", &["repeats"]),
         (

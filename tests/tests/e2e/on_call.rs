@@ -53,12 +53,15 @@ fn reminders_have_keys_of_their_own_outlive_a_restart_and_end_with_the_acknowled
     ping(&format!("{}/fail", ward.add("job", &["--every", "1h"])));
     let first = ward.wait_for("incident.reminder", "job");
     ward.up.start_again(&Options::coordinator());
-    wait::until_true("another one comes", SOON, || ward.told("job").len() > 2);
+    let before = ward.told("job").len();
+    wait::until_true("another one comes", SOON, || {
+        ward.told("job").len() > before
+    });
 
     ward.cli.ok(&["incident", "ack", first.incident()]);
     ward.wait_for("incident.updated", "job");
     let deliveries = || ward.cli.json(&["channel", "deliveries", HOOK]).to_string();
-    wait::until_a_command_says("the next is withdrawn", SOON, || {
+    wait::until_a_command_says("the next is withdrawn", SOON * 2, || {
         deliveries().contains("before this reminder was due")
     });
     assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));

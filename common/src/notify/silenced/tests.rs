@@ -11,6 +11,7 @@ use crate::incident::TransitionKind::{
 };
 use crate::monitor::Severity;
 use crate::notify::channel::Route;
+use crate::notify::delivery::{Delivery, Input, Limits};
 use crate::notify::message::Message;
 use crate::notify::testkit::{
     START, channel_id, incident, route, routing, step, system_incident, then,
@@ -194,6 +195,49 @@ fn a_widening_in_a_silence_is_told_after_it() {
 }
 
 #[test]
+fn a_fallback_gets_neither_a_second_beginning_nor_an_end_alone() {
+    for (to, kinds) in [(&[1, 2][..], &[Opened][..]), (&[1], &[Opened, Resolved])] {
+        let mut outage = Outage::new(route(1, to));
+        outage
+            .routing
+            .channels
+            .get_mut(&channel_id(1))
+            .unwrap()
+            .fallback = Some(channel_id(2));
+        outage
+            .silence(0, 60)
+            .channels
+            .extend((to.len() == 1).then(|| channel_id(2)));
+        outage.moves(kinds).until(999);
+        assert_eq!(
+            outage.sent().map(|row| row.fallback).collect::<Vec<_>>(),
+            [None; 2]
+        );
+    }
+}
+
+#[test]
+fn a_held_message_outlasts_a_step_and_is_asked_for_once_when_a_silence_ends() {
+    let mut outage = Outage::new(route(1, &[1]));
+    let stepping = then(route(2, &[2]), &[(300, &[1])]);
+    outage.routing.routes.insert(stepping.id, stepping);
+    outage.silence(0, 60);
+    outage
+        .moves(&[Opened])
+        .rows
+        .retain(|row| row.channel == channel_id(1));
+    assert_eq!(outage.rows.len(), 1);
+    let mut outbox = Delivery::new(Limits::default());
+    let inputs = [
+        Input::Added(outage.rows),
+        Input::SilenceEnded,
+        Input::SilenceEnded,
+    ];
+    let asked = inputs.map(|input| outbox.on(input, START + MINUTE * 10, &mut || 0).steps.len());
+    assert_eq!(asked, [0, 1, 0]);
+}
+
+#[test]
 fn system_incidents_are_never_silenced() {
     let mut outage = Outage::new(route(1, &[1]));
     outage.incident = system_incident(ReasonCode::RegionLost, "us-east");
@@ -247,7 +291,7 @@ proptest! {
                 let is_quiet = silences.iter().any(|(from, span, only)| {
                     only.is_none_or(|only| only == channel) && (u64::from(*from)..u64::from(from + span)).contains(minute)
                 });
-                prop_assert!(!is_quiet || ["updated", "resolved"].contains(event));
+                prop_assert!(!is_quiet || *event == "resolved" || (*event == "updated" && between.get(*minute as usize - 1) == Some(&Acknowledged)));
             }
         }
     }

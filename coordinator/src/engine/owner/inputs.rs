@@ -133,7 +133,16 @@ impl Owner {
             out.step(&self.context, row, None, &[], now);
             return;
         };
-        if matches!(row.subject, RowSubject::Warning(_)) {
+        let is_warning = matches!(row.subject, RowSubject::Warning(_));
+        let open = watched.state.incident();
+        let is_it = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
+        // Nobody has seen it since the start: what it says is as old as the last one.
+        if (is_it || is_warning) && is_early && watched.state.view(now).status == Status::Unknown {
+            let next_at = now + STEPS_AGAIN;
+            out.row(Row { next_at, ..row });
+            return;
+        }
+        if is_warning {
             let routing = out.routing(&self.context);
             out.row(warnings::fire(
                 row,
@@ -143,14 +152,6 @@ impl Owner {
                 now,
             ));
             out.save.insert(monitor);
-            return;
-        }
-        let open = watched.state.incident();
-        let is_it = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
-        // Nobody has seen it since the start: what it says is as old as the last one.
-        if is_it && is_early && watched.state.view(now).status == Status::Unknown {
-            let next_at = now + STEPS_AGAIN;
-            out.row(Row { next_at, ..row });
             return;
         }
         if let Some(committed) =

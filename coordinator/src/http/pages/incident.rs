@@ -199,7 +199,6 @@ fn steps(incident: &Incident, directory: &Directory) -> Vec<Step> {
     incident.transitions.iter().rev().map(step).collect()
 }
 
-/// Whether no regions vote on it.
 fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, When)> {
     let shown = |Silenced { silence, until }| {
         let channels = silence
@@ -218,6 +217,7 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, W
         .collect()
 }
 
+/// Whether no regions vote on it.
 fn is_of_heartbeat(incident: &Incident) -> bool {
     match &incident.subject {
         Subject::Monitor(facts) => facts.kind == "heartbeat",
