@@ -283,7 +283,14 @@ impl Delivery {
             Answer::ByReceiver { reached, refusals } => {
                 self.answered_by_receivers(row, reached, refusals, random, step);
             }
-            Answer::Skipped(reason) => self.settle(id, RowState::Suppressed(reason), step),
+            Answer::Skipped(reason) => {
+                self.settle(id, RowState::Suppressed(reason), step);
+                // It may have failed under an earlier template: with nothing left, nothing fails.
+                let to = Destination::of(&row);
+                if row.attempts > 0 && self.queues.waiting(&to).is_empty() {
+                    self.queues.queue(&to).failing_since = None;
+                }
+            }
             Answer::Withheld(reason) => {
                 self.queues.queue(&Destination::of(&row)).failing_since = None;
                 self.copy(id, step);

@@ -506,3 +506,14 @@ fn an_event_that_a_receiver_has_no_use_for_is_not_copied() {
     );
     assert_eq!(desk.state(1), &RowState::Suppressed("no use".to_owned()));
 }
+
+#[test]
+fn a_channel_whose_failed_message_is_skipped_does_not_count_as_failing() {
+    let mut desk = Desk::new();
+    desk.add(vec![opened(1, 1, B)]);
+    desk.fail(1);
+    assert_eq!(desk.wait(60), [1]);
+    desk.finish(1, Answer::Skipped("no use".to_owned()));
+    desk.wait(FAILING_AFTER.as_secs());
+    assert_eq!(desk.reports, []);
+}
