@@ -168,8 +168,8 @@ impl Senders {
     fn message(&self, attempt: &Attempt<'_>) -> Result<Message, Failure> {
         let copy_of = attempt.copy_of.as_deref();
         let [row] = attempt.rows else {
-            let bodies: Result<Vec<Body>, _> = attempt.rows.iter().map(body).collect();
-            return Ok(Message::digest(&bodies?, attempt.down_now, copy_of));
+            let bodies = readable_bodies(attempt.rows)?;
+            return Ok(Message::digest(&bodies, attempt.down_now, copy_of));
         };
         let body = body(row)?;
         Ok(Message {
@@ -189,6 +189,24 @@ impl Senders {
     fn unseal(&self, sealed: &Sealed) -> Result<Zeroizing<String>, Failure> {
         let opened = self.key.unseal_text(&sealed.0);
         opened.map_err(|error| Failure::transient(format!("its secret cannot be opened: {error}")))
+    }
+}
+
+/// One damaged row must not cost the others their digest.
+fn readable_bodies(rows: &[Row]) -> Result<Vec<Body>, Failure> {
+    let (mut bodies, mut failed) = (Vec::new(), None);
+    for row in rows {
+        match body(row) {
+            Ok(body) => bodies.push(body),
+            Err(failure) => {
+                tracing::error!(key = row.key, error = failure.text, "left out of a summary");
+                failed = Some(failure);
+            }
+        }
+    }
+    match failed {
+        Some(failure) if bodies.is_empty() => Err(failure),
+        _ => Ok(bodies),
     }
 }
 
