@@ -37,7 +37,9 @@ impl Group {
             ("resolved", Some("recovered" | "refuted") | None) => Self::Recovered,
             ("resolved", Some(_)) => Self::Closed,
             _ if body.event == reminders::EVENT => Self::StillDown,
-            ("acknowledged" | "commented", _) if body.event == "incident.updated" => Self::Updated,
+            ("acknowledged" | "commented" | "flapping", _) if body.event == "incident.updated" => {
+                Self::Updated
+            }
             _ if data.system.is_some() => Self::System,
             _ if incident.scope == "regional" => Self::Regional,
             _ => Self::Down,
