@@ -80,7 +80,8 @@ impl Poster {
     ) -> (Attempted, Option<(&'static str, String)>) {
         let mut met = Attempted::skipped(format!("{} takes no such event", service.title));
         let mut moved = None;
-        for request in (service.requests)(settings, outgoing) {
+        let requests = (service.requests)(settings, outgoing);
+        for (taken, request) in requests.into_iter().enumerate() {
             let answer = |reply: &Reply| {
                 moved = (service.moved)(reply);
                 (service.answer)(settings, &reply.without_link_of(&outgoing.message))
@@ -88,6 +89,13 @@ impl Poster {
             met = self
                 .post(&request.url, HeaderMap::new(), request.body, now, answer)
                 .await;
+            // Only a test has a second request: it resolves what the first has triggered.
+            if taken > 0
+                && let Answer::Failed(failure) = &mut met.answer
+            {
+                failure.text += "; the test alert is still open: resolve it by hand";
+                met.detail.clone_from(&failure.text);
+            }
             if met.answer != Answer::Delivered {
                 return (met, moved);
             }
