@@ -49,7 +49,11 @@ fn what_breaks_in_its_maintenance_is_told_at_its_end_if_it_is_still_down() {
     mends.behave(Behaviour::well());
     scene.wait_for_status("mends", "up");
     deliveries_say(&scene, "held by maintenance upgrade (<b>disks)");
-    for line in ["monitor show stays", "route explain stays"] {
+    for line in [
+        "monitor show stays",
+        "route explain stays",
+        &format!("channel deliveries {HOOK}"),
+    ] {
         assert!(
             scene.cli.ok(&words(line)).contains("maintenance upgrade"),
             "{line}"

@@ -152,6 +152,14 @@ fn row(delivery: &v1::Delivery) -> [String; 5] {
         (result, attempt) => format!("{result} ({attempt})"),
     };
     let detail = match &delivery.next_attempt_time {
+        // Before any attempt, the detail names the silence that holds it.
+        Some(next) if delivery.attempt == 0 && !delivery.detail.is_empty() => {
+            format!(
+                "{} until {}",
+                delivery.detail,
+                format::time_text(Some(next))
+            )
+        }
         // What the last attempt met stands in its own row.
         Some(next) => format!("next at {}", format::time_text(Some(next))),
         None => match (delivery.refusals.len(), delivery.result()) {
