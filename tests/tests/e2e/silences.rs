@@ -97,6 +97,21 @@ fn what_breaks_in_its_maintenance_is_told_at_its_end_if_it_is_still_down() {
 }
 
 #[test]
+fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
+    let ward = Ward::start();
+    let url = ward.add("job", &["--every", "1h"]);
+    ward.cli
+        .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1h"]);
+    let deliveries = || ward.cli.ok(&["channel", "deliveries", HOOK]);
+    ping(&format!("{url}/fail"));
+    ward.wait_for("incident.opened", "job");
+    assert!(deliveries().contains("reminder 1: job"), "{}", deliveries());
+    ping(&url);
+    ward.wait_for("incident.resolved", "job");
+    assert!(!deliveries().contains("reminder"), "{}", deliveries());
+}
+
+#[test]
 fn a_silence_ends_by_itself() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h"]);

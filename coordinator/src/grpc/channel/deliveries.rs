@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use tonic::{Request, Response, Status};
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::incident::Subject;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::notify::row::{Purpose, RowSubject};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::{duration, timestamp};
 use vigilmon_proto::v1;
@@ -60,8 +61,23 @@ impl Api {
         Ok(Response::new(v1::ListDeliveriesResponse {
             deliveries,
             next_page_token: last.map(write_place).unwrap_or_default(),
-            waiting: waiting.iter().map(waiting_to_wire).collect(),
+            waiting: waiting.iter().filter_map(|one| self.listed(one)).collect(),
         }))
+    }
+
+    /// A reminder has no message yet to name its monitor, and stays in the outbox until it is due
+    /// even after its incident has ended.
+    fn listed(&self, waiting: &Waiting) -> Option<v1::Delivery> {
+        let (row, mut delivery) = (&waiting.row, waiting_to_wire(waiting));
+        if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (row.purpose, &row.subject)
+            && row.is_waiting()
+        {
+            let incident = self.engine.incident(*id).ok().filter(|it| it.is_open())?;
+            if let Subject::Monitor(monitor) = &incident.subject {
+                delivery.subject = format!("{}: {}", delivery.subject, monitor.name);
+            }
+        }
+        Some(delivery)
     }
 
     pub(super) async fn resent(
