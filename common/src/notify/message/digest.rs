@@ -92,6 +92,10 @@ impl Message {
         }
         if let Some(down) = down_now {
             message.say("Down now", down.to_string());
+            // Green would be read as "all clear".
+            if down > 0 && marker == Marker::Green {
+                message.marker = Marker::Grey;
+            }
         }
         if let Some(channels) = copies_of {
             message.say(
@@ -202,6 +206,13 @@ mod tests {
              Down: shop, blog\nStill down: old\nDown and up again: blip\nRecovered: db\n\
              Down now: 7\n\nhttps://example.org/mon/incidents\n"
         );
+    }
+
+    #[test]
+    fn recoveries_are_green_only_when_nothing_is_down() {
+        let bodies = events("db", "critical", &[Opened, Resolved]);
+        let marker = |down| Message::digest(&bodies, Some(down), None).marker;
+        assert_eq!([0, 2].map(marker), [Marker::Green, Marker::Grey]);
     }
 
     #[test]
