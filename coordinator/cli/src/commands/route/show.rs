@@ -7,28 +7,25 @@ use crate::format;
 
 /// One line of `route list`.
 pub(super) fn row(route: &v1::Route) -> [String; 4] {
-    let then = route.then.iter().map(step);
     [
         route.name.clone(),
         matches(route),
         route.to.join(", "),
-        then.collect::<Vec<_>>().join("; "),
+        later(route).join("; "),
     ]
 }
 
 /// What it matches, and where it leads.
 pub(super) fn sentence(route: &v1::Route) -> String {
-    let mut text = format!("{} → {}", matches(route), route.to.join(", "));
-    for one in &route.then {
-        text.push_str(&format!("; {}", step(one)));
-    }
-    if route.remind.is_some() {
-        text.push_str(&format!(
-            "; reminds after {}",
-            format::span_text(route.remind.as_ref())
-        ));
-    }
-    text
+    let first = format!("{} → {}", matches(route), route.to.join(", "));
+    [vec![first], later(route)].concat().join("; ")
+}
+
+/// Its steps and its reminders.
+fn later(route: &v1::Route) -> Vec<String> {
+    let remind = |after| format!("reminds after {}", format::span_text(Some(after)));
+    let steps = route.then.iter().map(step);
+    steps.chain(route.remind.as_ref().map(remind)).collect()
 }
 
 /// What `route show` prints.
