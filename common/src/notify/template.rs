@@ -99,7 +99,11 @@ pub fn render(
 pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) {
     let is_json = content_type.is_none_or(|it| it.to_ascii_lowercase().contains("json"));
     if let Err(error) = try_samples(source, is_json) {
-        let remedy = "write values without quotes, as in {\"text\": {{ title }}}; what an event lacks is null";
+        let remedy = if source.contains('{') {
+            "write values without quotes, as in {\"text\": {{ title }}}; what an event lacks is null"
+        } else {
+            "if this is the name of a file, write @ before it"
+        };
         problems.add("webhook.template", error.0, remedy);
     }
 }

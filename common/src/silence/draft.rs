@@ -265,7 +265,7 @@ impl SilenceDraft {
             None => problems.add(
                 field,
                 format!("with `{value}` it is over before it begins"),
-                "give an end after its start and after now; mind --tz",
+                "its end must be after its start and after now: look at --at and --tz too",
             ),
         }
         Err(problems)
