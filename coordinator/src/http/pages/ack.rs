@@ -12,6 +12,7 @@ use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
 use vigilmon_common::notify::ack;
 use vigilmon_common::public_url::BasePath;
 
+use super::format::When;
 use super::{Pages, failed, no, refused};
 use crate::engine::Actor;
 
@@ -21,6 +22,7 @@ struct AckPage<'a> {
     base: &'a BasePath,
     incident: &'a Incident,
     what: &'a str,
+    started: When,
     is_taken: bool,
 }
 
@@ -106,6 +108,7 @@ fn shown(pages: &Pages, incident: &Incident) -> Response {
             Subject::Monitor(facts) => &facts.name,
             Subject::System(facts) => &facts.summary,
         },
+        started: When::at(incident.started_at),
         is_taken: is_taken(incident),
     };
     match page.render() {
