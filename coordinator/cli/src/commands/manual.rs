@@ -105,7 +105,8 @@ fn add(command: &Command, source: &str, taken: &[String], pages: &mut Vec<Page>)
     }
     let shown = command.clone().display_name(&page.name);
     Man::new(shown).source(source).render(&mut text)?;
-    page.text = String::from_utf8_lossy(&text).into_owned();
+    // Without blanks a long list of alternatives is one word, wider than a line.
+    page.text = String::from_utf8_lossy(&text).replace(r"\fR|\fB", r"\fR | \fB");
     // The list of its own commands is made from the page's name.
     let (listed, meant) = (roff(&format!("{}-", page.name)), roff(&format!("{name}-")));
     page.text = page.text.replace(&listed, &meant);
