@@ -25,15 +25,18 @@ pub mod ping;
 pub(super) mod tcp;
 pub(super) mod tls;
 
-use address::HostPort;
-use certificates::{OwnCertificates, OwnCertificatesDraft};
-use dns::{DnsDraft, DnsSpec};
-use grpc::{GrpcDraft, GrpcSpec};
-use http::{DegradedLatency, HttpDraft, HttpSpec};
-use options::OptionsDraft;
-use ping::{PingDraft, PingSpec};
-use tcp::{TcpDraft, TcpSpec};
-use tls::{TlsDraft, TlsSpec};
+pub use address::{HostName, HostPort};
+pub use certificates::{ClientCertificate, OwnCertificates, OwnCertificatesDraft};
+pub use dns::{DnsDraft, DnsSpec};
+pub use escaped::Escaped;
+pub use grpc::{GrpcDraft, GrpcSpec};
+pub use http::{HttpDraft, HttpSpec};
+pub use options::{Options, OptionsDraft};
+pub use ping::{PingDraft, PingSpec};
+pub use tcp::{TcpDraft, TcpSpec};
+pub use tls::{TlsDraft, TlsSpec};
+
+use http::DegradedLatency;
 
 /// What the agents of this version can do.
 pub const CAPABILITIES: &[&str] = &[

@@ -20,20 +20,10 @@ mod kind;
 mod meaning;
 mod status_set;
 
-pub use draft::{HttpDraft, Known, MonitorDraft};
+pub use draft::{Known, MonitorDraft};
 pub use fields::fields;
 pub(crate) use fields::{labels_field, notify_field};
-pub use http::HttpSpec;
-pub use kind::address::{HostName, HostPort};
-pub use kind::certificates::{ClientCertificate, OwnCertificates, OwnCertificatesDraft};
-pub use kind::dns::{DnsDraft, DnsSpec};
-pub use kind::escaped::Escaped;
-pub use kind::grpc::{GrpcDraft, GrpcSpec};
-pub use kind::options::{Options, OptionsDraft};
-pub use kind::ping::{PingDraft, PingSpec};
-pub use kind::tcp::{TcpDraft, TcpSpec};
-pub use kind::tls::{TlsDraft, TlsSpec};
-pub use kind::{CAPABILITIES, Check, Kind, KindDraft, dns, http, lacking, options, ping};
+pub use kind::*;
 pub use meaning::{Meaning, MeaningBytes};
 pub use status_set::{InvalidStatusSet, StatusSet};
 

@@ -15,8 +15,8 @@ use vigilmon_common::{duration, scalar};
 use vigilmon_proto::convert;
 use vigilmon_proto::keys::text::{self as value, Unreadable};
 use vigilmon_proto::keys::{
-    CHANNEL, Case, DNS, Field, Flag, GRPC, HEARTBEAT, HTTP, Key, MATCH, MONITOR, PING, ROUTE,
-    STATUS_PAGE, TCP, TLS, Table, ValueType, Words,
+    CHANNEL, Case, Field, Flag, HEARTBEAT, Key, MATCH, MONITOR, ROUTE, STATUS_PAGE, Table,
+    ValueType, Words,
 };
 use vigilmon_proto::v1;
 
@@ -33,15 +33,14 @@ const BODY_MAX: usize = 1024 * 1024;
 
 /// A message that flags make.
 pub(crate) trait FromFlags: Default + 'static {
-    /// The tables whose keys have the flags, in the order of the help; those of other kinds follow.
+    /// The tables whose keys have the flags, in the order of the help; those of kinds follow.
     const TABLES: &'static [&'static Table<Self>];
     /// Where the message lies in the one that an update mask is for.
     const WITHIN: &'static str;
 }
 
 impl FromFlags for v1::MonitorSpec {
-    const TABLES: &'static [&'static Table<Self>] =
-        &[&MONITOR, &HTTP, &TCP, &TLS, &PING, &DNS, &GRPC];
+    const TABLES: &'static [&'static Table<Self>] = &[&MONITOR];
     const WITHIN: &'static str = "spec.";
 }
 

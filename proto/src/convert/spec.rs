@@ -19,6 +19,8 @@ use crate::{store, v1};
 
 mod check;
 
+pub use check::kind_to_wire;
+
 /// What stands in place of a secret.
 pub const MASK: &str = "…";
 
@@ -48,31 +50,16 @@ macro_rules! carries_kind {
 
 carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
 
-/// A kind of check for an agent or a store, secrets and all.
-#[must_use]
-pub fn kind_to_wire(kind: &Kind) -> WireKind {
-    match kind {
-        Kind::Http(http) => WireKind::Http(http_to_wire(http)),
-        Kind::Tcp(tcp) => WireKind::Check(check::tcp_to_wire(tcp)),
-        Kind::Tls(tls) => WireKind::Check(check::tls_to_wire(tls)),
-        Kind::Ping(ping) => WireKind::Check(check::ping_to_wire(ping)),
-        Kind::Dns(dns) => WireKind::Check(check::dns_to_wire(dns)),
-        Kind::Grpc(grpc) => WireKind::Check(check::grpc_to_wire(grpc)),
-    }
-}
-
 /// A kind of check for the public API, secrets masked.
 pub(super) fn kind_to_wire_masked(kind: &Kind) -> WireKind {
-    match kind {
-        Kind::Http(http) => WireKind::Http(http_to_wire_masked(http)),
-        Kind::Tcp(_) | Kind::Tls(_) | Kind::Ping(_) | Kind::Dns(_) | Kind::Grpc(_) => {
-            let mut wire = kind_to_wire(kind);
-            if let WireKind::Check(check) = &mut wire {
-                mask(&mut check.client_key);
-            }
-            wire
-        }
+    if let Some(http) = kind.http() {
+        return WireKind::Http(http_to_wire_masked(http));
     }
+    let mut wire = kind_to_wire(kind);
+    if let WireKind::Check(check) = &mut wire {
+        mask(&mut check.client_key);
+    }
+    wire
 }
 
 /// The kind that came, as a draft; `None` where this version does not know it. What has no form in

@@ -130,7 +130,7 @@ pub static HTTP: Table<v1::MonitorSpec> = Table {
 
 /// TCP checks, in the kind `tcp` of a monitor.
 #[rustfmt::skip] // a row or two a key
-pub static TCP: Table<v1::MonitorSpec> = Table {
+static TCP: Table<v1::MonitorSpec> = Table {
     what: "a TCP check",
     keys: &[
         address(check!(Tcp, "tcp", address))
@@ -155,7 +155,7 @@ pub static TCP: Table<v1::MonitorSpec> = Table {
 
 /// TLS checks, in the kind `tls` of a monitor.
 #[rustfmt::skip] // a row or two a key
-pub static TLS: Table<v1::MonitorSpec> = Table {
+static TLS: Table<v1::MonitorSpec> = Table {
     what: "a TLS check",
     keys: &[
         address(check!(Tls, "tls", address))
@@ -175,7 +175,7 @@ pub static TLS: Table<v1::MonitorSpec> = Table {
 
 /// Pings, in the kind `ping` of a monitor.
 #[rustfmt::skip] // a row or two a key
-pub static PING: Table<v1::MonitorSpec> = Table {
+static PING: Table<v1::MonitorSpec> = Table {
     what: "a ping",
     keys: &[
         key("host", Text(check!(Ping, "ping", host)), "A name or an address").needed()
@@ -195,7 +195,7 @@ pub static PING: Table<v1::MonitorSpec> = Table {
 
 /// DNS checks, in the kind `dns` of a monitor.
 #[rustfmt::skip] // a row or two a key
-pub static DNS: Table<v1::MonitorSpec> = Table {
+static DNS: Table<v1::MonitorSpec> = Table {
     what: "a DNS check",
     keys: &[
         key("name", Text(check!(Dns, "dns", name)), "The name that is asked for").needed()
@@ -222,7 +222,7 @@ pub static DNS: Table<v1::MonitorSpec> = Table {
 
 /// gRPC checks, in the kind `grpc` of a monitor.
 #[rustfmt::skip] // a row or two a key
-pub static GRPC: Table<v1::MonitorSpec> = Table {
+static GRPC: Table<v1::MonitorSpec> = Table {
     what: "a gRPC check",
     keys: &[
         address(check!(Grpc, "grpc", address))

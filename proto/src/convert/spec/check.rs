@@ -2,14 +2,14 @@
 
 use vigilmon_common::monitor::dns::Transport;
 use vigilmon_common::monitor::{
-    DnsDraft, DnsSpec, Escaped, GrpcDraft, GrpcSpec, KindDraft, Options, OptionsDraft,
+    DnsDraft, DnsSpec, Escaped, GrpcDraft, GrpcSpec, Kind, KindDraft, Options, OptionsDraft,
     OwnCertificatesDraft, PingDraft, PingSpec, TcpDraft, TcpSpec, TlsDraft, TlsSpec,
 };
 use vigilmon_common::problem::Problems;
 
 use super::{
-    client_cert, client_key, ip_from_wire, ip_to_wire, list, optional_span, spans, spans_to_wire,
-    text, thresholds_to_wire,
+    client_cert, client_key, http_to_wire, ip_from_wire, ip_to_wire, list, optional_span, spans,
+    spans_to_wire, text, thresholds_to_wire,
 };
 use crate::convert::duration;
 use crate::v1;
@@ -20,7 +20,21 @@ const RECORD: &str = "DNS_RECORD_";
 const TRANSPORT: &str = "DNS_TRANSPORT_";
 const RCODE: &str = "DNS_RCODE_";
 
-pub(super) fn tcp_to_wire(spec: &TcpSpec) -> v1::CheckKind {
+/// A kind of check for an agent or a store, secrets and all.
+#[must_use]
+pub fn kind_to_wire(kind: &Kind) -> v1::monitor_spec::Kind {
+    use v1::monitor_spec::Kind::{Check, Http};
+    match kind {
+        Kind::Http(http) => Http(http_to_wire(http)),
+        Kind::Tcp(tcp) => Check(tcp_to_wire(tcp)),
+        Kind::Tls(tls) => Check(tls_to_wire(tls)),
+        Kind::Ping(ping) => Check(ping_to_wire(ping)),
+        Kind::Dns(dns) => Check(dns_to_wire(dns)),
+        Kind::Grpc(grpc) => Check(grpc_to_wire(grpc)),
+    }
+}
+
+fn tcp_to_wire(spec: &TcpSpec) -> v1::CheckKind {
     let escaped = |text: &Option<Escaped>| text.as_ref().map(ToString::to_string);
     let tcp = v1::TcpCheck {
         address: spec.address.to_string(),
@@ -31,14 +45,14 @@ pub(super) fn tcp_to_wire(spec: &TcpSpec) -> v1::CheckKind {
     with_options(WireKind::Tcp(tcp), &spec.options)
 }
 
-pub(super) fn tls_to_wire(spec: &TlsSpec) -> v1::CheckKind {
+fn tls_to_wire(spec: &TlsSpec) -> v1::CheckKind {
     let tls = v1::TlsCheck {
         address: spec.address.to_string(),
     };
     with_options(WireKind::Tls(tls), &spec.options)
 }
 
-pub(super) fn grpc_to_wire(spec: &GrpcSpec) -> v1::CheckKind {
+fn grpc_to_wire(spec: &GrpcSpec) -> v1::CheckKind {
     let grpc = v1::GrpcCheck {
         address: spec.address.to_string(),
         service: spec.service.clone(),
@@ -47,7 +61,7 @@ pub(super) fn grpc_to_wire(spec: &GrpcSpec) -> v1::CheckKind {
     with_options(WireKind::Grpc(grpc), &spec.options)
 }
 
-pub(super) fn ping_to_wire(spec: &PingSpec) -> v1::CheckKind {
+fn ping_to_wire(spec: &PingSpec) -> v1::CheckKind {
     let ping = v1::PingCheck {
         host: spec.host.to_string(),
         packets: Some(spec.packets.into()),
@@ -56,7 +70,7 @@ pub(super) fn ping_to_wire(spec: &PingSpec) -> v1::CheckKind {
     with_options(WireKind::Ping(ping), &spec.options)
 }
 
-pub(super) fn dns_to_wire(spec: &DnsSpec) -> v1::CheckKind {
+fn dns_to_wire(spec: &DnsSpec) -> v1::CheckKind {
     // The words are those of the wire, and a test holds them against each other.
     let record = v1::DnsRecord::from_str_name(&format!("{RECORD}{}", spec.record));
     let rcode = v1::DnsRcode::from_str_name(&format!("{RCODE}{}", spec.rcode));
@@ -181,7 +195,6 @@ pub(super) fn draft_from_wire(wire: &v1::CheckKind, problems: &mut Problems) -> 
 mod tests {
     use std::time::Duration;
 
-    use vigilmon_common::monitor::Kind;
     use vigilmon_common::monitor::dns::{Rcode, Record};
 
     use super::*;
