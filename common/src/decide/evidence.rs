@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::MonitorState;
 use super::region::RegionState;
-use super::scope::NARROW_AFTER;
 use super::voter::{Vote, Voter};
 use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, Standing};
 use crate::time::Time;
@@ -225,7 +224,7 @@ impl MonitorState {
             "{} of {} have voted Up for {}: the others cannot make {}",
             self.count.live_up,
             quorum.assigned(),
-            span(NARROW_AFTER),
+            span(self.rules.constants.narrow_after),
             quorum.required(),
         )
     }

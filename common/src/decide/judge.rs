@@ -2,7 +2,6 @@
 //! what the monitor is now, and finds when to look again.
 
 use super::region::{RegionState, tally};
-use super::scope::NARROW_AFTER;
 use super::{Activity, Effect, MonitorState, STEPS_MAX, Said, Status, WARM_UP};
 use crate::incident::Scope;
 use crate::time::Time;
@@ -175,7 +174,9 @@ impl MonitorState {
             .chain(&self.recovery)
             .map(|round| round.ends);
         let lasting = (0..self.regions.len()).filter_map(|place| self.lasts_from(place));
-        let narrows = self.refuted_since.map(|since| since + NARROW_AFTER);
+        let narrows = self
+            .refuted_since
+            .map(|since| since + self.rules.constants.narrow_after);
         let regional = self.scope() == Some(Scope::Regional);
         let silent = self.regions.iter().filter(|_| regional);
         let given_up = silent.filter_map(|region| self.given_up_at(region));

@@ -18,6 +18,7 @@
 //! # What this module does not do
 //! It does not store results, keep budgets, decide who is told, or look at more than one monitor.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::id::{AgentId, Epoch, MonitorId};
@@ -28,6 +29,7 @@ use crate::outcome::Outcome;
 use crate::result::CheckResult;
 use crate::time::Time;
 
+mod constants;
 mod evidence;
 mod interface;
 mod judge;
@@ -46,8 +48,8 @@ mod warnings;
 #[cfg(test)]
 mod tests;
 
+pub use constants::Constants;
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};
-pub(crate) use scope::NARROW_AFTER;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use region::{Count, RegionState, Scratch};
@@ -113,6 +115,18 @@ impl MonitorState {
     /// Starts from what was stored. Nothing was heard yet: `Unknown(no votes yet)`.
     #[must_use]
     pub fn new(monitor: &Monitor, durable: Durable, epoch: Epoch, now: Time) -> Self {
+        Self::with_constants(monitor, durable, epoch, Arc::default(), now)
+    }
+
+    /// The same, with other constants than the default.
+    #[must_use]
+    pub fn with_constants(
+        monitor: &Monitor,
+        durable: Durable,
+        epoch: Epoch,
+        constants: Arc<Constants>,
+        now: Time,
+    ) -> Self {
         let status = match monitor.paused {
             true => Status::Paused,
             false => Status::Unknown,
@@ -122,7 +136,7 @@ impl MonitorState {
             id: monitor.id,
             epoch,
             facts: saved::facts_of(monitor),
-            rules: Rules::of(&monitor.spec),
+            rules: Rules::of(&monitor.spec, constants),
             activity: match monitor.paused {
                 true => Activity::Paused,
                 false => Activity::Active,

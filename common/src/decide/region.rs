@@ -15,7 +15,7 @@
 //!
 //! An Up vote is `live` when it would stand even if all that rests on summaries alone were Down.
 
-use super::rules::{Rules, SPACING};
+use super::rules::Rules;
 use super::voter::{Vote, Voter};
 use crate::name::Region;
 use crate::time::Time;
@@ -190,7 +190,8 @@ fn tally_one<'a>(
             scratch.runs.push(streak.run_started);
             newest = newest.max(streak.started);
             in_window += usize::from(first_failed_at.is_none_or(|at| streak.started >= at));
-            repeated += usize::from(streak.started >= streak.run_started + SPACING);
+            repeated +=
+                usize::from(streak.started >= streak.run_started + rules.constants.confirm_after);
         }
     }
     let majority = |n: usize| n * 2 > total;

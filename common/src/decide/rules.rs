@@ -1,19 +1,17 @@
 //! Rules: the numbers of a monitor's specification that its decisions need.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::Constants;
 use crate::certificate::ExpiryWarnings;
 use crate::monitor::http::DegradedLatency;
 use crate::monitor::{Meaning, MonitorSpec, Severity};
 use crate::quorum::{Policy, Quorum};
 
-/// Added to the window of a vote for waiting and transport.
-const WINDOW_SLACK: Duration = Duration::from_secs(10);
 /// Two regions fail together when they turned Down within this, or within the window.
 const TOGETHER_MAX: Duration = Duration::from_secs(600);
-/// A named region is given up after this silence, or after the window if that is longer.
-const SILENCE_MIN: Duration = Duration::from_secs(600);
-/// Two looks at a target are at least this far apart, or they are one look.
+/// Between the starts of two checks that are asked for.
 pub(super) const SPACING: Duration = Duration::from_secs(1);
 /// What a round allows for asking and answering beside the checks themselves.
 const ROUND_SLACK: Duration = Duration::from_secs(3);
@@ -21,6 +19,7 @@ const ROUND_SLACK: Duration = Duration::from_secs(3);
 /// What a specification says, as the decisions use it.
 #[derive(Clone, Debug)]
 pub(super) struct Rules {
+    pub(super) constants: Arc<Constants>,
     pub(super) meaning: Meaning,
     pub(super) quorum: Quorum,
     pub(super) policy: Policy,
@@ -37,10 +36,11 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    pub(super) fn of(spec: &MonitorSpec) -> Self {
+    pub(super) fn of(spec: &MonitorSpec, constants: Arc<Constants>) -> Self {
         let quorum = Quorum::new(spec.quorum, spec.regions.len())
             .expect("a specification is made only with a quorum that its regions can make");
         Self {
+            constants,
             meaning: spec.meaning(),
             quorum,
             policy: spec.quorum,
@@ -57,7 +57,7 @@ impl Rules {
 
     /// How long a result makes a vote: `W`.
     pub(super) fn window(&self) -> Duration {
-        self.interval * 2 + self.timeout + WINDOW_SLACK
+        self.interval * 2 + self.timeout + self.constants.window_slack
     }
 
     /// How far apart two regions may turn Down to confirm each other.
@@ -67,7 +67,7 @@ impl Rules {
 
     /// How long a named region must be silent to be given up.
     pub(super) fn silence(&self) -> Duration {
-        self.window().max(SILENCE_MIN)
+        self.window().max(self.constants.silence_min)
     }
 
     /// How long a round of so many runs lasts at most.

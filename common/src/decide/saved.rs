@@ -22,7 +22,7 @@ impl MonitorState {
         if monitor.paused && to_close {
             self.suspend(Activity::Paused, now, effects);
         }
-        let rules = Rules::of(&monitor.spec);
+        let rules = Rules::of(&monitor.spec, self.rules.constants.clone());
         let resumed = !monitor.paused && self.activity == Activity::Paused;
         if resumed || rules.meaning != self.rules.meaning {
             self.forget_votes();

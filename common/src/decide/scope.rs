@@ -15,8 +15,6 @@
 //! # What this module does not do
 //! Operator actions, pauses and edits end incidents in [`super::manual`] and [`super::saved`].
 
-use std::time::Duration;
-
 use super::evidence::Decided;
 use super::region::RegionState;
 use super::times::dating;
@@ -27,9 +25,6 @@ use crate::incident::{
     Author, Incident, IncidentStatus, Resolution, Scope, Subject, TransitionKind,
 };
 use crate::time::Time;
-
-/// How long a global incident must be refuted before it narrows.
-pub(crate) const NARROW_AFTER: Duration = Duration::from_secs(60);
 
 impl MonitorState {
     /// Takes one step of the table; `false` when none is possible. A step may make another
@@ -165,7 +160,7 @@ impl MonitorState {
             return false;
         }
         let since = *self.refuted_since.get_or_insert(now);
-        if now < since + NARROW_AFTER {
+        if now < since + self.rules.constants.narrow_after {
             return false;
         }
         if self.rules.regional_after.is_none() {

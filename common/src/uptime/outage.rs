@@ -1,7 +1,7 @@
 //! Outages: when an incident says that something was down.
 
 use super::{Mark, Marked};
-use crate::decide::NARROW_AFTER;
+use crate::decide::Constants;
 use crate::incident::{Incident, Scope, Subject, TransitionKind};
 use crate::time::Time;
 
@@ -24,7 +24,9 @@ pub fn outages(incident: &Incident) -> Vec<Mark> {
             }
             TransitionKind::Narrowed => {
                 // Stored without it by the first versions.
-                let since = transition.since.unwrap_or(at - NARROW_AFTER);
+                let since = transition
+                    .since
+                    .unwrap_or(at - Constants::default().narrow_after);
                 spans.extend(began.take().map(|from| (from, Some(since))));
             }
             TransitionKind::Opened

@@ -7,10 +7,13 @@ use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use tokio::sync::watch;
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::decide::{Constants, Durable, MonitorState};
 use vigilmon_common::id::{ChannelId, Epoch};
+use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
 use super::applied::Applied;
@@ -79,6 +82,7 @@ pub(crate) struct EngineContext {
     pub(crate) stores: Stores,
     pub(crate) clock: SharedClock,
     pub(crate) epoch: Epoch,
+    pub(crate) constants: Arc<Constants>,
     pub(crate) dispatch: Arc<Dispatch>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) applied: Applied,
@@ -100,4 +104,21 @@ pub(crate) struct EngineContext {
     pub(crate) events: Events,
     /// Grows when something changed that a page may show.
     pub(crate) changed: watch::Sender<u64>,
+}
+
+impl EngineContext {
+    pub(crate) fn monitor_state(
+        &self,
+        monitor: &Monitor,
+        durable: Durable,
+        now: Time,
+    ) -> MonitorState {
+        MonitorState::with_constants(
+            monitor,
+            durable,
+            self.epoch,
+            Arc::clone(&self.constants),
+            now,
+        )
+    }
 }

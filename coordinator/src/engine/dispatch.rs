@@ -40,20 +40,26 @@ struct Live {
 }
 
 /// See the module.
-#[derive(Default)]
 pub(crate) struct Dispatch {
     table: Mutex<Table>,
     /// `CheckNow` that found no session or a full queue.
     undelivered: AtomicU64,
 }
 
-#[derive(Default)]
 struct Table {
     live: HashMap<AgentId, Live>,
     budgets: Budgets,
 }
 
 impl Dispatch {
+    pub(crate) fn new(budgets: Budgets) -> Self {
+        let live = HashMap::new();
+        Self {
+            table: Mutex::new(Table { live, budgets }),
+            undelivered: AtomicU64::new(0),
+        }
+    }
+
     /// Enters a session; the former one of the agent is told to close.
     pub(crate) fn enter(
         &self,

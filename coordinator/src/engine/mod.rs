@@ -48,7 +48,7 @@ pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, OVERLAP_DEFAULT, OVERLAP_MAX};
 pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, Standing, UptimeLately, Watched};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
-pub use start::{Options, start};
+pub use start::{Options, start, start_with};
 pub use statuses::{HeartbeatStatuses, MonitorStatuses, StatusCache};
 
 pub use crate::notify::Waiting;

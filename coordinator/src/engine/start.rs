@@ -7,7 +7,8 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tokio::sync::{mpsc, watch};
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::decide::{AgentStatus, MonitorState};
+use vigilmon_common::decide::{AgentStatus, Constants};
+use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::fleet::presence::Presence;
 use vigilmon_common::fleet::system;
 use vigilmon_common::incident::{IncidentLog, Subject};
@@ -68,11 +69,23 @@ pub struct Options {
 /// # Errors
 /// A store fails.
 pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handle> {
+    start_with(options, Constants::default(), tasks).await
+}
+
+/// The same, with other constants than the default.
+///
+/// # Errors
+/// A store fails.
+pub async fn start_with(
+    options: Options,
+    constants: Constants,
+    tasks: &Supervisor,
+) -> anyhow::Result<Handle> {
     let state = options.stores.state.load().await?;
     let now = options.clock.now();
     let directory = SharedDirectory::new(Directory::load(&state, now));
     let uptime = SharedUptime::load(&options.stores, &state, now).await?;
-    let context = environment(&options, &directory, &state, uptime);
+    let context = environment(&options, constants, &directory, &state, uptime);
     let (assignments, statuses) = assign(&state, now);
     for (agent, view) in directory.write().agents_mut() {
         view.monitors = assignments.count(*agent);
@@ -137,6 +150,7 @@ pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handl
 
 fn environment(
     options: &Options,
+    constants: Constants,
     directory: &SharedDirectory,
     state: &State,
     uptime: SharedUptime,
@@ -148,11 +162,13 @@ fn environment(
     let newest_row = state.rows.keys().max().copied().unwrap_or_default();
     // Settled rows are not in the state any more; each needed a commit, of which none makes so many.
     let newest_row = newest_row.max(state.commit.0 << ROWS_OF_A_COMMIT);
+    let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
     EngineContext {
         stores: options.stores.clone(),
         clock: Arc::clone(&options.clock),
         epoch: state.epoch,
-        dispatch: Arc::new(Dispatch::default()),
+        constants: Arc::new(constants),
+        dispatch: Arc::new(Dispatch::new(budgets)),
         metrics: Arc::clone(&options.metrics),
         applied: Applied::new(state.applied),
         rows: Arc::new(RowIds::above(newest_row)),
@@ -225,7 +241,7 @@ fn adopt(
     let mut owners: Vec<Owner> = (0..count).map(|_| Owner::new(context.clone())).collect();
     for monitor in directory.read().monitors() {
         let durable = durables.remove(&monitor.id).unwrap_or_default();
-        let state = MonitorState::new(monitor, durable, context.epoch, now);
+        let state = context.monitor_state(monitor, durable, now);
         owners[owner_of(monitor.id, count)].adopt(Arc::clone(monitor), state);
     }
     owners

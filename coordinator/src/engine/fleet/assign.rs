@@ -31,7 +31,8 @@ struct Of {
     capabilities: Vec<String>,
     revision: u64,
     digest: AssignmentDigest,
-    set: HashMap<MonitorId, (Assignment, Time)>,
+    /// Ordered, so that the same events have the same effects.
+    set: BTreeMap<MonitorId, (Assignment, Time)>,
 }
 
 /// What a change of assignments brings.

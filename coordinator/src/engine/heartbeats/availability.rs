@@ -46,7 +46,8 @@ impl Owner {
         }
         let now = self.context.clock.now();
         let mut out = PendingCommit::default();
-        let ids: Vec<MonitorId> = self.kept.keys().copied().collect();
+        let mut ids: Vec<MonitorId> = self.kept.keys().copied().collect();
+        ids.sort_unstable();
         for id in ids {
             let Some(kept) = self.kept.get(&id) else {
                 continue;
@@ -131,7 +132,8 @@ impl Owner {
         input: &(dyn Fn() -> Input<'static> + Sync),
         untold: &mut VecDeque<Gap>,
     ) -> anyhow::Result<()> {
-        let ids: Vec<MonitorId> = self.kept.keys().copied().collect();
+        let mut ids: Vec<MonitorId> = self.kept.keys().copied().collect();
+        ids.sort_unstable();
         for slice in ids.chunks(SLICE) {
             let now = self.context.clock.now();
             let mut out = PendingCommit::default();

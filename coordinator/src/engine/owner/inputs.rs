@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use vigilmon_common::decide::{Input, MonitorState, Status};
+use vigilmon_common::decide::{Input, Status};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::row::{Row, RowSubject};
@@ -110,7 +110,9 @@ impl Owner {
             watched.host = monitor.spec.kind.host().into();
             watched.monitor = Arc::clone(&monitor);
         } else {
-            let state = MonitorState::new(&monitor, Default::default(), self.context.epoch, now);
+            let state = self
+                .context
+                .monitor_state(&monitor, Default::default(), now);
             self.adopt(Arc::clone(&monitor), state);
         }
         let _ = self.decide(monitor.id, Input::Saved(&monitor), now, out);

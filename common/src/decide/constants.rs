@@ -1,0 +1,37 @@
+//! The numbers in the rules that are the same for all monitors.
+//!
+//! They are a value so that the simulator can run the engine with one of them wrong, and show that it notices.
+
+use std::time::Duration;
+
+use crate::fleet::budget::{PER_AGENT, PER_HOST, Rate};
+
+/// See the module.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Constants {
+    /// A vote counts for two intervals, a timeout and this, which is for waiting and transport.
+    pub window_slack: Duration,
+    /// A failed check confirms one that started at least so long before; closer ones are one look.
+    pub confirm_after: Duration,
+    /// How long a global incident must be refuted before it narrows.
+    pub narrow_after: Duration,
+    /// A named region is given up after this silence, or after a vote's window if that is longer.
+    pub silence_min: Duration,
+    /// Checks outside the slots that one agent may be asked for.
+    pub budget_per_agent: Rate,
+    /// The same towards one host.
+    pub budget_per_host: Rate,
+}
+
+impl Default for Constants {
+    fn default() -> Self {
+        Self {
+            window_slack: Duration::from_secs(10),
+            confirm_after: Duration::from_secs(1),
+            narrow_after: Duration::from_secs(60),
+            silence_min: Duration::from_secs(600),
+            budget_per_agent: PER_AGENT,
+            budget_per_host: PER_HOST,
+        }
+    }
+}
