@@ -112,6 +112,14 @@ pub struct Flags {
     /// How often it is fetched [default: 1m]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_ALIVE_EVERY")]
     pub alive_every: Option<String>,
+    /// How long a flapping monitor must stay up before its incident ends; 0s: not at all [default: 20m]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        env = "VIGILMON_FLAP_HOLD",
+        allow_hyphen_values = true
+    )]
+    pub flap_hold: Option<String>,
     /// What is logged: a level, or target=level pairs [default: info]
     #[arg(long, value_name = "FILTER", env = "VIGILMON_LOG_FILTER")]
     pub log_filter: Option<String>,
@@ -200,6 +208,8 @@ pub struct Options {
     pub smtp: Option<Smtp>,
     /// The watcher outside.
     pub alive: Option<Alive>,
+    /// How long a flapping monitor must stay up before its incident ends.
+    pub flap_hold: Duration,
     /// How many shard owners.
     pub owners: usize,
 }

@@ -1,6 +1,7 @@
 //! The numbers in the rules that are the same for all monitors.
 //!
 //! They are a value so that the simulator can run the engine with one of them wrong, and show that it notices.
+//! Operators set `flap_hold` alone.
 
 use std::time::Duration;
 
@@ -17,6 +18,10 @@ pub struct Constants {
     pub narrow_after: Duration,
     /// A named region is given up after this silence, or after a vote's window if that is longer.
     pub silence_min: Duration,
+    /// So many openings or changes of scope within an hour are flapping.
+    pub flap_changes: usize,
+    /// How long a flapping monitor must be well before its incident ends or narrows; zero: no longer than others.
+    pub flap_hold: Duration,
     /// Checks outside the slots that one agent may be asked for.
     pub budget_per_agent: Rate,
     /// The same towards one host.
@@ -30,6 +35,8 @@ impl Default for Constants {
             confirm_after: Duration::from_secs(1),
             narrow_after: Duration::from_secs(60),
             silence_min: Duration::from_secs(600),
+            flap_changes: 3,
+            flap_hold: Duration::from_secs(20 * 60),
             budget_per_agent: PER_AGENT,
             budget_per_host: PER_HOST,
         }

@@ -16,6 +16,7 @@ pub(super) enum Decided<'a> {
     OpenedRegional(&'a [usize]),
     Widened,
     Narrowed,
+    Flapping,
     Closed(Resolution),
 }
 
@@ -144,6 +145,13 @@ impl MonitorState {
                 self.refuted(),
                 format!("{}, it would have stayed global", self.without_up()),
             ),
+            Decided::Flapping => (
+                format!(
+                    "{up} of {all} vote Up, but it went down or changed its scope {} times within an hour",
+                    self.rules.constants.flap_changes
+                ),
+                "with fewer, the incident would have ended or narrowed now".to_owned(),
+            ),
             Decided::Closed(Resolution::Refuted) => (
                 format!("{}, and regional incidents are off", self.refuted()),
                 format!("{}, it would have stayed open", self.without_up()),
@@ -219,12 +227,16 @@ impl MonitorState {
     }
 
     fn refuted(&self) -> String {
+        let hold = self.refuted_since.map(|since| self.flap_hold(since));
         let quorum = self.rules.quorum;
         format!(
             "{} of {} have voted Up for {}: the others cannot make {}",
             self.count.live_up,
             quorum.assigned(),
-            span(self.rules.constants.narrow_after),
+            span(
+                hold.unwrap_or_default()
+                    .max(self.rules.constants.narrow_after)
+            ),
             quorum.required(),
         )
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::flapping::Flapping;
 use super::view::Status;
 use crate::id::AgentId;
 use crate::incident::{ActionKind, Incident, IncidentLog};
@@ -111,6 +112,8 @@ pub struct Durable {
     pub muted_regions: Vec<Region>,
     /// What people were warned of.
     pub warned: Warned,
+    /// How often it changed of late.
+    pub flapping: Flapping,
 }
 
 /// A status and since when it holds.

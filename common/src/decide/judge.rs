@@ -15,6 +15,7 @@ impl MonitorState {
             self.end_rounds(now);
             self.count_votes(now);
             self.remember(now);
+            self.note_down(now);
             self.ask_what_is_due(now, effects);
             for _ in 0..STEPS_MAX {
                 if !self.step(now, effects) {
@@ -177,12 +178,17 @@ impl MonitorState {
         let narrows = self
             .refuted_since
             .map(|since| since + self.rules.constants.narrow_after);
+        let narrows_held = self
+            .refuted_since
+            .map(|since| since + self.flap_hold(since));
         let regional = self.scope() == Some(Scope::Regional);
         let silent = self.regions.iter().filter(|_| regional);
         let given_up = silent.filter_map(|region| self.given_up_at(region));
         let unsaid = (self.last_said() != Some(self.status)).then(|| self.born + WARM_UP);
         let all = stale.chain(rounds).chain(lasting).chain(given_up);
         all.chain(narrows)
+            .chain(narrows_held)
+            .chain(self.held_until())
             .chain(self.next_periodic_ask())
             .chain(self.degraded_clears_at())
             .chain(unsaid)

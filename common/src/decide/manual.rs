@@ -57,7 +57,13 @@ impl MonitorState {
             self.durable.muted_until_not_down =
                 incident.scope == Scope::Global && !self.is_not_down();
         }
-        self.close(Resolution::Forced, now, Author::of(by, ""), now, effects);
+        // Where it is open for flapping alone, people spare it the wait.
+        let is_well = self.all_up() && self.named_all(|region| region.recovered);
+        let (resolution, ended_at) = match is_well {
+            true => (Resolution::Recovered, self.up_since(now)),
+            false => (Resolution::Forced, now),
+        };
+        self.close(resolution, ended_at, Author::of(by, ""), now, effects);
         self.judge(now, effects);
         Ok(())
     }

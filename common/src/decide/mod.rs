@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::id::{AgentId, Epoch, MonitorId};
-use crate::incident::{Incident, MonitorFacts, Refusal, Scope};
+use crate::incident::{Incident, MonitorFacts, Refusal};
 use crate::monitor::Monitor;
 use crate::name::Region;
 use crate::outcome::Outcome;
@@ -31,6 +31,7 @@ use crate::time::Time;
 
 mod constants;
 mod evidence;
+mod flapping;
 mod interface;
 mod judge;
 mod manual;
@@ -49,6 +50,7 @@ mod warnings;
 mod tests;
 
 pub use constants::Constants;
+pub use flapping::Flapping;
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};
 pub use view::{RegionView, Status, StatusSummary, View};
 
@@ -167,6 +169,9 @@ impl MonitorState {
             .durable
             .said
             .get_or_insert(Said { status, since: now });
+        for at in state.durable.flapping.times() {
+            *at = now.min(*at);
+        }
         state.assign(&monitor.spec.regions, now);
         for region in &mut state.regions {
             region.recovered = state.durable.recovered.contains(&region.name);
@@ -261,6 +266,10 @@ impl MonitorState {
         ] {
             *at = at.map(|at| at.moved(by_millis));
         }
+        for at in self.durable.flapping.times() {
+            *at = at.moved(by_millis);
+            self.unsaved = true;
+        }
         if let Some(slow) = &mut self.durable.warned.degraded {
             slow.since = slow.since.moved(by_millis);
         }
@@ -316,7 +325,7 @@ impl MonitorState {
         voter.absorb(started, &result.outcome, &self.rules);
         voter.note_critical(&result.outcome, result.took, &self.rules);
         let at = self.retire_predecessor(at);
-        if result.outcome.is_down() && !was_down && self.scope() != Some(Scope::Global) {
+        if result.outcome.is_down() && !was_down && !self.is_known_down() {
             self.suspect(at, started, Some(result.run), now, effects);
         }
         if turns_up && self.durable.incidents.open.is_some() {

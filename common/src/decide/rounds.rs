@@ -21,7 +21,6 @@ use super::voter::Vote;
 use super::{CheckNow, Effect, MonitorState};
 use crate::id::AgentId;
 use crate::identity;
-use crate::incident::Scope;
 use crate::result::Run;
 use crate::time::Time;
 
@@ -152,7 +151,7 @@ impl MonitorState {
 
     /// Ends rounds whose time is over, or whose question an incident has answered.
     pub(super) fn end_rounds(&mut self, now: Time) {
-        let global = self.scope() == Some(Scope::Global);
+        let global = self.is_known_down();
         if self
             .round
             .as_ref()

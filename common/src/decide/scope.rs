@@ -10,7 +10,8 @@
 //! | regional | D = 0, U ≥ k, every named region voted Up since or is silent        | resolved: unobserved |
 //!
 //! Below the floor nothing opens and nothing closes. Votes from summaries alone never open and
-//! never close. A region joins those named when its Down vote is confirmed.
+//! never close. A region joins those named when its Down vote is confirmed. [`super::flapping`] makes
+//! the last three rows wait.
 //!
 //! # What this module does not do
 //! Operator actions, pauses and edits end incidents in [`super::manual`] and [`super::saved`].
@@ -110,6 +111,7 @@ impl MonitorState {
                 now,
             )
         };
+        self.count_change(now);
         let opened = self.durable.incidents.begin(incident, Some(evidence), now);
         self.transition(opened, effects);
         self.end_rounds(now);
@@ -143,7 +145,7 @@ impl MonitorState {
 
     /// When so many regions were down that the open incident widens: the last of them made it so,
     /// since one alone may have failed for days.
-    fn quorum_down_since(&self, now: Time) -> Time {
+    pub(super) fn quorum_down_since(&self, now: Time) -> Time {
         let confirmed = self.places(|region| region.confirmed).into_iter();
         let began = confirmed.filter_map(|place| dating(self.down_streaks(&[place], now)));
         let mut began: Vec<Time> = began.map(|streak| streak.run_started).collect();
@@ -155,12 +157,17 @@ impl MonitorState {
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
         let quorum = self.rules.quorum;
         let heard = quorum.is_heard(self.count.heard());
-        if !heard || !quorum.is_refuted(self.count.live_up) {
+        let end_waits = self.durable.flapping.held_since.is_some();
+        if end_waits || !heard || !quorum.is_refuted(self.count.live_up) {
             self.refuted_since = None;
             return false;
         }
         let since = *self.refuted_since.get_or_insert(now);
         if now < since + self.rules.constants.narrow_after {
+            return false;
+        }
+        if now < since + self.flap_hold(since) {
+            self.note_up(since, now, effects);
             return false;
         }
         if self.rules.regional_after.is_none() {
@@ -192,7 +199,10 @@ impl MonitorState {
         if !self.all_up() || !self.named_all(|region| region.recovered) {
             return false;
         }
-        let ended_at = self.recovered_at().unwrap_or(now);
+        let ended_at = self.up_since(now);
+        if self.hold_end(ended_at, now, effects) {
+            return false;
+        }
         let author = Author::default();
         self.close(Resolution::Recovered, ended_at, author, now, effects);
         true
@@ -203,8 +213,12 @@ impl MonitorState {
         if !self.all_up() || !self.named_all(|region| region.recovered || given_up(region)) {
             return false;
         }
+        if self.hold_end(now, now, effects) {
+            return false;
+        }
+        let ended_at = self.durable.flapping.held_since.unwrap_or(now);
         let author = Author::default();
-        self.close(Resolution::Unobserved, now, author, now, effects);
+        self.close(Resolution::Unobserved, ended_at, author, now, effects);
         true
     }
 
@@ -220,7 +234,7 @@ impl MonitorState {
     }
 
     /// Whether it holds of every named region that is still assigned.
-    fn named_all(&self, holds: impl Fn(&RegionState) -> bool) -> bool {
+    pub(super) fn named_all(&self, holds: impl Fn(&RegionState) -> bool) -> bool {
         let Some(incident) = &self.durable.incidents.open else {
             return false;
         };
@@ -244,6 +258,7 @@ impl MonitorState {
         let incidents = &mut self.durable.incidents;
         let closed = incidents.close(resolution, ended_at, author, evidence, now);
         self.durable.recovered.clear();
+        self.durable.flapping.held_since = None;
         self.refuted_since = None;
         self.recovery = None;
         if let Some(closed) = closed {
@@ -266,10 +281,12 @@ impl MonitorState {
             Scope::Regional => (TransitionKind::Narrowed, Decided::Narrowed),
         };
         let evidence = Some(self.evidence(&decided, now));
+        self.count_change(now);
         let severity = self.severity_of(scope);
         self.refuted_since = None;
         let incidents = &mut self.durable.incidents;
         if let Some(incident) = &mut incidents.open {
+            incident.up_spans.end(since);
             incident.scope = scope;
             incident.severity = severity;
             if scope == Scope::Global {
@@ -316,6 +333,12 @@ impl MonitorState {
             voters.filter(move |voter| voter.vote == Some(Vote::Down) && voter.counts(now, window));
         down.filter_map(|voter| voter.streak.as_ref())
             .filter(|streak| streak.is_down())
+    }
+
+    /// When the recovery began. An agent that restarted while the end waited dates it too late.
+    pub(super) fn up_since(&self, now: Time) -> Time {
+        let known_at = self.durable.flapping.held_since.unwrap_or(now);
+        self.recovered_at().map_or(known_at, |at| at.min(known_at))
     }
 
     /// When the recovery of the named regions began, as far as they were heard.

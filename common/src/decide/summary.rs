@@ -9,7 +9,6 @@ use std::time::Duration;
 use super::voter::{Vote, Voter};
 use super::{Activity, Effect, MonitorState};
 use crate::id::AgentId;
-use crate::incident::Scope;
 use crate::time::Time;
 use crate::vote::SummaryEntry;
 
@@ -45,7 +44,7 @@ impl MonitorState {
         }
         let is_down = votes_down(&self.voters[voter]);
         let turned = is_down && !was_down;
-        if turned && self.scope() != Some(Scope::Global) {
+        if turned && !self.is_known_down() {
             self.suspect(voter, now - entry.age, None, now, effects);
         }
         // Where a region fails, an incident may open before the next slot: its end needs live votes.

@@ -175,6 +175,12 @@ impl MonitorState {
                 _ => format!("{heard} of {assigned} regions heard; {required} needed"),
             };
         }
+        if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {
+            let (since, until) = (clock(since), clock(until));
+            return format!(
+                "flapping: up since {since}; the incident ends at {until} if it stays up"
+            );
+        }
         match self.failing_since {
             Some(since) => format!(
                 "{} of {assigned} failing since {} ({}); {required} needed",

@@ -27,8 +27,10 @@ use crate::outcome::{OutcomeKind, Reason};
 use crate::time::Time;
 
 mod log;
+mod up_spans;
 
 pub use log::{ActionKind, IncidentLog, Refusal};
+pub use up_spans::UpSpans;
 
 /// How widely an incident applies.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -166,6 +168,8 @@ pub struct Incident {
     pub transitions: Vec<Transition>,
     /// Which channels were told, and on what terms.
     pub told: Vec<NotifiedChannel>,
+    /// When the monitor was up while flapping kept it open. Boxed: each monitor and heartbeat has room for an incident.
+    pub up_spans: Box<UpSpans>,
 }
 
 impl Incident {
@@ -196,6 +200,7 @@ impl Incident {
             acknowledged_by: None,
             transitions: Vec::new(),
             told: Vec::new(),
+            up_spans: Box::default(),
         }
     }
 
@@ -203,6 +208,12 @@ impl Incident {
     #[must_use]
     pub fn duration(&self) -> Option<Duration> {
         self.ended_at.map(|end| end.since(self.started_at))
+    }
+
+    /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
+    #[must_use]
+    pub fn up_duration(&self) -> Option<Duration> {
+        self.up_spans.total(self.ended_at?)
     }
 
     /// Whether it has not ended.

@@ -78,6 +78,9 @@ pub struct IncidentPart {
     pub ended_at: Option<Time>,
     pub resolved_at: Option<Time>,
     pub duration_seconds: Option<Seconds>,
+    /// How much of the duration a flapping monitor was up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub up_seconds: Option<Seconds>,
     pub resolution: Option<String>,
     pub url: String,
 }
@@ -421,6 +424,7 @@ fn incident_part(incident: &Incident, public_url: &str) -> IncidentPart {
         ended_at: incident.ended_at,
         resolved_at: incident.resolved_at,
         duration_seconds: incident.duration().map(Seconds),
+        up_seconds: incident.up_duration().map(Seconds),
         resolution: incident.resolution.map(|r| r.to_string()),
         url: format!(
             "{}/incidents/{}",

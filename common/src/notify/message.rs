@@ -225,8 +225,12 @@ fn of_end(
         .map(|s| span(s.0))
         .unwrap_or_default();
     match incident.scope.as_str() {
+        _ if incident.up_seconds.is_some() => message.say("Flapping for", lasted),
         "regional" => message.say("Failed in part for", lasted),
         _ => message.say("Down for", lasted),
+    }
+    if let Some(up) = incident.up_seconds.filter(|up| !up.0.is_zero()) {
+        message.say("Up in between", span(up.0));
     }
     message.say("Closed", how.unwrap_or_default());
     message.say("By", transition.by.clone().unwrap_or_default());

@@ -123,6 +123,7 @@ pub(super) fn incident(scope: Scope) -> Incident {
         acknowledged_by: None,
         transitions: Vec::new(),
         told: Vec::new(),
+        up_spans: Default::default(),
     }
 }
 

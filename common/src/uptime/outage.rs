@@ -5,8 +5,8 @@ use crate::decide::Constants;
 use crate::incident::{Incident, Scope, Subject, TransitionKind};
 use crate::time::Time;
 
-/// The spans in which an incident was global, without an end where it still is. None of a system
-/// incident, which is about no monitor.
+/// The spans in which an incident was global and not up in between, without an end where it still is. None of a
+/// system incident, which is about no monitor.
 #[must_use]
 pub fn outages(incident: &Incident) -> Vec<Mark> {
     let Subject::Monitor(facts) = &incident.subject else {
@@ -42,5 +42,8 @@ pub fn outages(incident: &Incident) -> Vec<Mark> {
         from,
         to: to.map(|to| to.max(from)),
     };
-    spans.into_iter().map(mark).collect()
+    let down = spans
+        .into_iter()
+        .flat_map(|span| incident.up_spans.cut_from(span));
+    down.map(mark).collect()
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::decide::Constants;
 use vigilmon_common::heartbeat::BODIES_TOTAL_MAX;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
@@ -84,7 +85,11 @@ impl Term {
             intake: intake.clone(),
             bodies_max: BODIES_TOTAL_MAX,
         };
-        let engine = engine::start(engine, &self.core).await?;
+        let constants = Constants {
+            flap_hold: options.flap_hold,
+            ..Constants::default()
+        };
+        let engine = engine::start_with(engine, constants, &self.core).await?;
         for region in &options.regions {
             engine
                 .add_region(Actor::coordinator(), region.clone())

@@ -1,7 +1,9 @@
 //! The layers on each other: for each setting the flag, else the file, else the default.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
+use vigilmon_common::decide::Constants;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::redact::Secret;
@@ -19,6 +21,7 @@ use crate::tls::Certificate;
 
 /// Most shard owners: as many as there are shards.
 const OWNERS_MAX: usize = 64;
+const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Checks everything at once; what is wrong with the file itself comes last.
 pub(super) fn check(
@@ -55,6 +58,8 @@ pub(super) fn check(
     let advertise = file.text_under("--advertise", &flags.advertise, "grpc.advertise");
     let advertise = advertise.map(|given| parse::host_and_port(&given, &mut problems));
     let alive = alive(flags, &mut file).map_err(|found| problems.extend(found));
+    let hold = file.text_under("--flap-hold", &flags.flap_hold, "decisions.flap_hold");
+    let hold = hold.and_then(|given| flap_hold(given, &mut problems));
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -77,9 +82,20 @@ pub(super) fn check(
         allow_net,
         smtp,
         alive: alive.unwrap_or_default(),
+        flap_hold: hold.unwrap_or(Constants::default().flap_hold),
         owners,
     };
     problems.or((options, logging))
+}
+
+fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> Option<Duration> {
+    let message = match duration::parse(&value) {
+        Ok(hold) if hold <= FLAP_HOLD_MAX => return Some(hold),
+        Ok(_) => format!("`{value}` is longer than 24h"),
+        Err(_) => format!("`{value}` is not a duration"),
+    };
+    problems.add(place, message, "use 0s to 24h, such as 20m");
+    None
 }
 
 fn owners(given: Option<usize>, problems: &mut Problems) -> usize {

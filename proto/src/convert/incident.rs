@@ -50,6 +50,7 @@ pub fn incident_to_wire(
         end_time: incident.ended_at.map(timestamp),
         resolve_time: incident.resolved_at.map(timestamp),
         duration: incident.duration().map(duration),
+        up_duration: incident.up_duration().map(duration),
         resolution: incident
             .resolution
             .map_or(v1::Resolution::Unspecified, Into::into)

@@ -83,6 +83,7 @@ fn with_votes_to_spare_more_must_have_been_missing() {
 #[test]
 fn each_decision_has_a_wording_of_its_own() {
     let mut world = World::up(monitor(3));
+    world.without_flap_hold();
     let mut rules = Vec::new();
     let mut note = |world: &mut World, kind| {
         let evidence = last(world);

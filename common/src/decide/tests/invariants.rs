@@ -58,8 +58,9 @@ fn check_transition(state: &MonitorState, before: Option<&Incident>, after: &Inc
             from == Some(Scope::Global) && before.map(status) == Some(after.status)
         }
         TransitionKind::Acknowledged => after.status == IncidentStatus::Acknowledged,
-        TransitionKind::Commented => before.map(status) == Some(after.status),
-        TransitionKind::Flapping => false,
+        TransitionKind::Commented | TransitionKind::Flapping => {
+            before.map(status) == Some(after.status)
+        }
         TransitionKind::Resolved => before.is_some() && !after.is_open(),
     };
     assert!(

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use super::*;
 use crate::certificate::Validity;
-use crate::incident::{ActionKind, IncidentStatus, NotifiedChannel, Resolution, TransitionKind};
+use crate::incident::{
+    ActionKind, IncidentStatus, NotifiedChannel, Resolution, Scope, TransitionKind,
+};
 use crate::monitor::{Kind, MonitorSpec, Severity};
 use crate::name::Name;
 use crate::outcome::{Reason, ReasonCode};
@@ -20,6 +22,7 @@ mod edits;
 mod endings;
 mod enumeration;
 mod evidence;
+mod flapping;
 mod invariants;
 mod manual;
 mod opening;
@@ -206,6 +209,10 @@ impl World {
             self.now,
         );
         answer
+    }
+
+    fn without_flap_hold(&mut self) {
+        Arc::make_mut(&mut self.state.rules.constants).flap_hold = Duration::ZERO;
     }
 
     fn set_status(&mut self, r: usize, status: AgentStatus) {

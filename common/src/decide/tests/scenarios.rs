@@ -253,6 +253,7 @@ fn trouble(sim: &mut Sim) {
 /// What must become of it once all is well: an incident closes in time, a true outage opens one
 /// in time and is closed in time, and the loss of the monitoring itself leaves no trace.
 fn healed(sim: &mut Sim) {
+    sim.world.without_flap_hold();
     sim.heal();
     let rules = sim.world.state.rules.clone();
     let regions = u32::try_from(sim.truth.len()).unwrap();

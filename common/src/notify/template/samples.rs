@@ -77,6 +77,7 @@ fn incident(kind: &str, status: &str) -> Data {
             ended_at: end,
             resolved_at: end,
             duration_seconds: end.map(|_| SPAN),
+            up_seconds: None,
             resolution: end.map(|_| "recovered".into()),
             url: format!("https://example.org/incidents/{ID}"),
         }),

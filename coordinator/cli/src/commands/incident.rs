@@ -261,6 +261,12 @@ fn show(incident: &v1::Incident) -> Vec<String> {
         if let Some(lasted) = format::span(incident.duration.as_ref()) {
             lines.push(format!("  lasted    {}", format::lasting(lasted)));
         }
+        if let Some(up) = format::span(incident.up_duration.as_ref()) {
+            lines.push(format!(
+                "  flapping  up for {} in between",
+                format::lasting(up)
+            ));
+        }
     }
     if let Some(resolution) = resolution(incident) {
         lines.push(format!("  resolved  {resolution}"));
@@ -325,6 +331,7 @@ fn to_json(incident: &v1::Incident) -> Value {
         "ended_at": format::time_json(incident.end_time.as_ref()),
         "resolved_at": format::time_json(incident.resolve_time.as_ref()),
         "duration_seconds": format::seconds(format::span(incident.duration.as_ref())),
+        "up_seconds": format::seconds(format::span(incident.up_duration.as_ref())),
         "resolution": resolution(incident),
         "acknowledged_by": format::text(&incident.acknowledged_by),
         "url": format::text(&incident.url),

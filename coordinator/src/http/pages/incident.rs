@@ -94,6 +94,7 @@ struct IncidentPage {
     started: When,
     ended: Option<When>,
     lasted: String,
+    up_in_between: Option<String>,
     resolution: &'static str,
     taken_by: String,
     /// What holds its messages back, and until when.
@@ -168,6 +169,7 @@ fn shown(
         started: When::at(incident.started_at),
         ended: incident.ended_at.map(When::at),
         lasted: span(incident, now),
+        up_in_between: incident.up_duration().map(lasting),
         resolution: incident.resolution.map_or("", |why| why.as_str()),
         silences: silences(incident, routing, now),
         taken_by: incident.acknowledged_by.clone().unwrap_or_default(),

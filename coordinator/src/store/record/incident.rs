@@ -6,10 +6,11 @@ use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, MonitorFacts, NotifiedChannel, RegionEvidence, Subject,
-    SystemFacts, Transition,
+    SystemFacts, Transition, UpSpans,
 };
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{OutcomeKind, Reason};
+use vigilmon_common::time::Time;
 
 use super::pb::incident::Subject as SubjectMessage;
 use super::{Invalid, Stored, id, millis, pb, raw, region, required, time, word};
@@ -19,6 +20,10 @@ impl Stored for Incident {
     const NAME: &'static str = "incident";
 
     fn to_message(&self) -> pb::Incident {
+        let span = |(from, to): &(Time, Time)| pb::UpSpan {
+            from_ms: from.as_millis(),
+            to_ms: to.as_millis(),
+        };
         pb::Incident {
             id: raw(self.id.as_bytes()),
             scope: self.scope.to_string(),
@@ -35,10 +40,13 @@ impl Stored for Incident {
             acknowledged_by: self.acknowledged_by.clone(),
             transitions: self.transitions.iter().map(transition_message).collect(),
             told: self.told.iter().map(told_message).collect(),
+            up_spans: self.up_spans.ended.iter().map(span).collect(),
+            up_since_ms: millis(self.up_spans.since),
         }
     }
 
     fn from_message(m: pb::Incident) -> Result<Self, Invalid> {
+        let span = |span: &pb::UpSpan| (time(span.from_ms), time(span.to_ms));
         let transitions = m.transitions.into_iter().map(transition);
         let resolution = m.resolution.as_deref().map(word).transpose()?;
         Ok(Self {
@@ -61,6 +69,10 @@ impl Stored for Incident {
             acknowledged_by: m.acknowledged_by,
             transitions: transitions.collect::<Result<_, _>>()?,
             told: m.told.into_iter().map(told).collect::<Result<_, _>>()?,
+            up_spans: Box::new(UpSpans {
+                ended: m.up_spans.iter().map(span).collect(),
+                since: m.up_since_ms.map(time),
+            }),
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::decide::{Durable, Said, Status};
+use vigilmon_common::decide::{Durable, Flapping, Said, Status};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
@@ -125,6 +125,7 @@ fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
 /// What decides on a monitor, as a message: of the open incident only the id.
 pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
     let open = durable.incidents.open.as_ref();
+    let flapping = &durable.flapping;
     pb::Durable {
         generation: durable.incidents.generation,
         open_incident: open.map(|i| raw(i.id.as_bytes())).unwrap_or_default(),
@@ -141,6 +142,9 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
             .map_or("", |said| said.status.as_str())
             .to_owned(),
         status_since_ms: durable.said.map_or(0, |said| said.since.as_millis()),
+        changes_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
+        flapping_told_ms: super::millis(flapping.told_at),
+        held_since_ms: super::millis(flapping.held_since),
         degraded: durable
             .warned
             .degraded
@@ -220,6 +224,11 @@ pub(super) fn durable(
         recovered: recovered.collect::<Result<_, _>>()?,
         said,
         warned: warned(m.degraded, &m.certificates)?,
+        flapping: Flapping {
+            changes: m.changes_ms.into_iter().map(time).collect(),
+            told_at: m.flapping_told_ms.map(time),
+            held_since: m.held_since_ms.map(time),
+        },
     };
     Ok((id(key, MonitorId::from_bytes)?, durable, open))
 }

@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (3, 8_957_551_289_642_832_650),
+        (4, 4_743_681_846_831_621_906),
         "stored messages changed: raise FORMAT, and list it in docs/backup.md"
     );
 }

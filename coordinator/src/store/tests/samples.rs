@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use vigilmon_common::decide::{Durable, Said, Status};
+use vigilmon_common::decide::{Durable, Flapping, Said, Status};
 use vigilmon_common::heartbeat::{
     self, Downtime, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method, OpenRun, Ping,
     PingToken, Signal, Unobserved,
@@ -13,7 +13,7 @@ use vigilmon_common::id::{
 };
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, IncidentLog, IncidentStatus, MonitorFacts, NotifiedChannel,
-    RegionEvidence, Resolution, Scope, Standing, Subject, Transition, TransitionKind,
+    RegionEvidence, Resolution, Scope, Standing, Subject, Transition, TransitionKind, UpSpans,
 };
 use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
 use vigilmon_common::monitor::{Meaning, Monitor, Severity};
@@ -161,6 +161,13 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         resolution: Some(Resolution::Recovered),
         acknowledged_by: Some("ops".to_owned()),
         transitions: vec![transition],
+        up_spans: Box::new(UpSpans {
+            ended: vec![(
+                DAY_START + Duration::from_secs(n + 70),
+                DAY_START + Duration::from_secs(n + 80),
+            )],
+            since: Some(DAY_START + Duration::from_secs(n + 90)),
+        }),
         told: vec![NotifiedChannel {
             channel: channel_id(1),
             events: vec!["opened".to_owned()],
@@ -183,6 +190,11 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
             status: Status::Degraded,
             since: DAY_START,
         }),
+        flapping: Flapping {
+            changes: vec![Time::from_secs(1), Time::from_secs(2)],
+            told_at: Some(Time::from_secs(3)),
+            held_since: Some(Time::from_secs(4)),
+        },
         warned: Warned {
             degraded: Some(DegradedWarning {
                 id: WarningId::from_bytes([4; 16]),

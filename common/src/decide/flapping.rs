@@ -1,0 +1,146 @@
+//! Flapping: after three openings or changes of scope within an hour, an incident ends or narrows only once the
+//! condition for it has held for `flap_hold`. Beginnings never wait.
+//!
+//! Meanwhile the incident notes when the monitor was up, so that downtime counts Down alone. Going down again counts
+//! as the opening that it would have been: a monitor that keeps flapping keeps its one incident.
+
+use std::time::Duration;
+
+use super::evidence::Decided;
+use super::{Effect, MonitorState};
+use crate::incident::{Author, Scope, TransitionKind};
+use crate::time::Time;
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// What is stored of a monitor's flapping.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Flapping {
+    /// The last few openings and changes of scope, the oldest first.
+    pub changes: Vec<Time>,
+    /// When people were last told that it flaps.
+    pub told_at: Option<Time>,
+    /// Since when the end of the open incident waits. A Down vote takes it back; a restart does not.
+    pub held_since: Option<Time>,
+}
+
+impl Flapping {
+    pub(super) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
+        self.changes
+            .iter_mut()
+            .chain(&mut self.told_at)
+            .chain(&mut self.held_since)
+    }
+}
+
+impl MonitorState {
+    /// Counts an opening or a change of scope.
+    pub(super) fn count_change(&mut self, now: Time) {
+        let changes = &mut self.durable.flapping.changes;
+        changes.push(now);
+        if changes.len() > self.rules.constants.flap_changes {
+            changes.remove(0);
+        }
+    }
+
+    /// How long a condition that began at `since` must hold; zero unless the monitor was flapping then.
+    pub(super) fn flap_hold(&self, since: Time) -> Duration {
+        let constants = &self.rules.constants;
+        let changes = &self.durable.flapping.changes;
+        let is_flapping = changes.len() >= constants.flap_changes
+            && changes
+                .first()
+                .zip(changes.last())
+                .is_some_and(|(&first, &last)| {
+                    last <= first + HOUR && since < last + HOUR.max(constants.flap_hold)
+                });
+        if is_flapping {
+            constants.flap_hold
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    /// When the end that waits is due.
+    pub(super) fn held_until(&self) -> Option<Time> {
+        let since = self.durable.flapping.held_since?;
+        Some(since + self.flap_hold(since))
+    }
+
+    /// The open incident could end: whether it has to wait.
+    pub(super) fn hold_end(
+        &mut self,
+        up_since: Time,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        if self.durable.flapping.held_since.is_none() && !self.flap_hold(now).is_zero() {
+            self.durable.flapping.held_since = Some(now);
+            self.unsaved = true;
+            self.note_up(up_since, now, effects);
+        }
+        self.held_until().is_some_and(|until| now < until)
+    }
+
+    /// The monitor is up, and its incident stays as it is. People hear why, once an hour at most.
+    pub(super) fn note_up(&mut self, since: Time, now: Time, effects: &mut Vec<Effect>) {
+        let open = self.durable.incidents.open.as_mut();
+        let Some(incident) = open.filter(|open| !open.up_spans.is_up()) else {
+            return;
+        };
+        incident.up_spans.begin(since.max(incident.started_at));
+        self.unsaved = true;
+        self.recovery = None;
+        if self
+            .durable
+            .flapping
+            .told_at
+            .is_some_and(|at| now < at + HOUR)
+        {
+            return;
+        }
+        self.durable.flapping.told_at = Some(now);
+        let hold = crate::duration::format(self.rules.constants.flap_hold);
+        let note = format!("up for now; the incident ends once that has held for {hold}");
+        let author = Author { by: None, note };
+        let evidence = Some(self.evidence(&Decided::Flapping, now));
+        let incidents = &mut self.durable.incidents;
+        if let Some(changed) = incidents.transition(TransitionKind::Flapping, author, evidence, now)
+        {
+            self.transition(changed, effects);
+        }
+    }
+
+    /// One Down vote begins the hold anew; downtime goes on only with confirmed ones.
+    pub(super) fn note_down(&mut self, now: Time) {
+        if self.count.down > 0 {
+            self.unsaved |= self.durable.flapping.held_since.take().is_some();
+        }
+        if !self.is_up_in_between() {
+            return;
+        }
+        let since = if self.scope() == Some(Scope::Regional) {
+            let confirmed = self.regions.iter().filter(|region| region.confirmed);
+            confirmed.map(|region| region.run_started).min()
+        } else if self.rules.quorum.is_met(self.count.deciding) {
+            self.count_change(now);
+            Some(self.quorum_down_since(now))
+        } else {
+            None
+        };
+        if let (Some(since), Some(incident)) = (since, &mut self.durable.incidents.open) {
+            incident.up_spans.end(since);
+            self.unsaved = true;
+            self.end_rounds(now);
+        }
+    }
+
+    fn is_up_in_between(&self) -> bool {
+        self.incident().is_some_and(|open| open.up_spans.is_up())
+    }
+
+    /// Whether a global incident is open, and not for flapping alone: a failed check is no news then.
+    pub(super) fn is_known_down(&self) -> bool {
+        self.scope() == Some(Scope::Global) && !self.is_up_in_between()
+    }
+}

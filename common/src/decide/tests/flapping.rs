@@ -1,0 +1,97 @@
+//! Ends that wait.
+
+use super::*;
+use crate::incident::TransitionKind::{Flapping, Narrowed, Opened, Resolved};
+use crate::incident::{ActionKind, Resolution};
+use crate::uptime::outages;
+
+const UP: [Outcome; 3] = [Outcome::Up, Outcome::Up, Outcome::Up];
+
+/// Down for 30 s and up for a minute, so many times.
+fn flap(world: &mut World, times: usize) {
+    for _ in 0..times {
+        world.pass_seeing(secs(30), &[down(), down(), down()]);
+        world.pass_seeing(secs(60), &UP);
+    }
+}
+
+fn flapping() -> World {
+    let mut world = World::up(monitor(3));
+    flap(&mut world, 3);
+    world.effects.clear();
+    world
+}
+
+#[test]
+fn eight_outages_are_seven_transitions_and_downtime_counts_down_alone() {
+    let mut world = World::up(monitor(3));
+    flap(&mut world, 8);
+    let recovered = world.now - secs(60);
+    world.pass_seeing(secs(1200), &UP);
+    let incident = world.last_incident();
+    assert_eq!(
+        world.transitions(),
+        [
+            Opened, Resolved, Opened, Resolved, Opened, Flapping, Resolved
+        ]
+    );
+    assert_eq!(incident.ended_at, Some(recovered));
+    assert_eq!(incident.resolved_at, Some(recovered + secs(1200)));
+    assert_eq!(incident.up_duration(), Some(secs(5 * 60)));
+    let down = outages(&incident)
+        .into_iter()
+        .map(|one| one.to.unwrap().since(one.from));
+    assert_eq!(down.collect::<Vec<_>>(), [secs(30); 6]);
+}
+
+#[test]
+fn what_keeps_flapping_keeps_its_incident_and_says_so_once_an_hour() {
+    let mut world = flapping();
+    flap(&mut world, 100);
+    assert_eq!(world.transitions(), [Flapping, Flapping]);
+}
+
+#[test]
+fn one_down_vote_begins_the_hold_anew_and_is_no_downtime() {
+    let mut world = flapping();
+    world.pass_seeing(secs(600), &UP);
+    world.hear(2, &down());
+    world.pass(secs(1));
+    world.pass_seeing(secs(1170), &UP);
+    assert_eq!(world.transitions(), []);
+    world.pass_seeing(secs(30), &UP);
+    let down = outages(&world.last_incident());
+    assert_eq!((down.len(), down[0].to), (1, Some(down[0].from + secs(30))));
+    assert_eq!(world.transitions(), [Resolved]);
+}
+
+#[test]
+fn narrowing_waits_as_well() {
+    let mut world = flapping();
+    world.pass_seeing(secs(30), &[down(), down(), down()]);
+    let sees = [down(), Outcome::Up, Outcome::Up];
+    world.pass_seeing(secs(1170), &sees);
+    assert_eq!(world.transitions(), []);
+    world.pass_seeing(secs(30), &sees);
+    assert_eq!(world.transitions(), [Narrowed]);
+}
+
+#[test]
+fn a_third_outage_of_more_than_an_hour_ends_at_once() {
+    let mut world = World::up(monitor(3));
+    flap(&mut world, 2);
+    world.pass_seeing(secs(3630), &[down(), down(), down()]);
+    world.effects.clear();
+    world.all(&Outcome::Up);
+    assert_eq!(world.transitions(), [Resolved]);
+}
+
+#[test]
+fn resolved_by_hand_during_the_hold_it_has_recovered() {
+    let mut world = flapping();
+    let resolve = Input::Action("ann".to_owned(), ActionKind::Resolve(false));
+    world.on(resolve).unwrap();
+    let incident = world.last_incident();
+    assert_eq!(incident.resolution, Some(Resolution::Recovered));
+    assert_eq!(incident.duration(), Some(secs(30)));
+}

@@ -1,0 +1,92 @@
+//! When a monitor was up while flapping kept its incident open.
+
+use std::time::Duration;
+
+use crate::time::Time;
+
+/// Spans that an incident keeps apart. Beyond them the two nearest become one, as long as both together.
+const SPANS_MAX: usize = 256;
+
+/// See the module.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct UpSpans {
+    /// From when to when, in order.
+    pub ended: Vec<(Time, Time)>,
+    /// Since when it has been up for the last time.
+    pub since: Option<Time>,
+}
+
+impl UpSpans {
+    /// Whether the last span goes on.
+    #[must_use]
+    pub const fn is_up(&self) -> bool {
+        self.since.is_some()
+    }
+
+    pub(crate) fn begin(&mut self, at: Time) {
+        self.since = Some(self.ended.last().map_or(at, |&(_, to)| at.max(to)));
+    }
+
+    pub(crate) fn end(&mut self, at: Time) {
+        let spans = &mut self.ended;
+        spans.extend(self.since.take().map(|from| (from, at.max(from))));
+        if spans.len() > SPANS_MAX
+            && let Some(later) = (1..spans.len()).min_by_key(|&i| spans[i].0.since(spans[i - 1].1))
+        {
+            let (from, to) = spans.remove(later);
+            spans[later - 1].1 = spans[later - 1].1 + to.since(from);
+        }
+    }
+
+    fn all(&self) -> impl Iterator<Item = (Time, Time)> {
+        let last = self.since.map(|from| (from, Time::FAR_FUTURE));
+        self.ended.iter().copied().chain(last)
+    }
+
+    /// How long they lasted before `end`; `None` where there is none.
+    pub(super) fn total(&self, end: Time) -> Option<Duration> {
+        self.all()
+            .map(|(from, to)| to.min(end).since(from))
+            .reduce(|a, b| a + b)
+    }
+
+    /// What is left of a span without them; no end means that it goes on.
+    pub(crate) fn cut_from(
+        &self,
+        (mut from, to): (Time, Option<Time>),
+    ) -> Vec<(Time, Option<Time>)> {
+        let end = to.unwrap_or(Time::FAR_FUTURE);
+        let mut left = Vec::new();
+        for (up, down) in self.all().take_while(|&(up, _)| up < end) {
+            if from < up {
+                left.push((from, Some(up)));
+            }
+            if down >= end {
+                return left;
+            }
+            from = from.max(down);
+        }
+        left.push((from, to));
+        left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endless_flapping_is_bounded_and_its_downtime_stays_exact() {
+        let at = Time::from_secs;
+        let mut spans = UpSpans::default();
+        for round in 0..1000 {
+            spans.begin(at(round * 10 + 1 + round % 2));
+            spans.end(at(round * 10 + 10));
+        }
+        assert_eq!(spans.ended.len(), SPANS_MAX);
+        assert_eq!(spans.total(at(10_000)), Some(Duration::from_secs(8500)));
+        let down = spans.cut_from((at(0), Some(at(10_000)))).into_iter();
+        let down: Duration = down.map(|(from, to)| to.unwrap().since(from)).sum();
+        assert_eq!(down, Duration::from_secs(1500));
+    }
+}
