@@ -257,6 +257,8 @@ reason_codes! {
     AgentOverload = "agent_overload";
     /// The agent cannot do this kind of check.
     AgentCapability = "agent_capability";
+    /// Neither the target nor any of the agent's references answered.
+    AgentBlind = "agent_blind";
     /// A region with monitors has no agent.
     RegionLost = "region_lost";
     /// Monitors lack a verdict though agents are connected.

@@ -50,6 +50,14 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub allow_net: Vec<String>,
+    /// Servers that are asked when a target is silent; if none answers, the agent is blind and does not vote
+    #[arg(
+        long,
+        env = "VIGILMON_REFERENCES",
+        value_name = "HOST:PORT",
+        value_delimiter = ','
+    )]
+    pub references: Vec<String>,
     /// Checks at once [default: 512]
     #[arg(long, env = "VIGILMON_CHECKS", value_name = "N")]
     pub checks: Option<String>,

@@ -30,6 +30,7 @@ pub use metrics::Metrics;
 pub use options::{Coordinators, InvalidCoordinator, Options};
 pub use runner::Status;
 
+use check::references::WithReferences;
 use check::{Checker, CheckerError};
 use link::Dialer;
 use probe::Probe;
@@ -72,7 +73,16 @@ impl Agent {
             addresses: options.addresses.clone(),
             extra_roots: Vec::new(),
         })?;
-        Ok(Self::start_with(options, checker, clock, supervisor)?)
+        let probe = WithReferences::new(checker, options.references.clone());
+        let agent = Self::start_with(options, probe.clone(), clock, supervisor)?;
+        let stop = agent.tasks.stop_token();
+        agent
+            .tasks
+            .spawn("references", Policy::Critical, async move {
+                stop.run_until_cancelled(probe.run()).await;
+                Ok(())
+            });
+        Ok(agent)
     }
 
     /// As [`Agent::start`], with checks made by `probe`.

@@ -2,6 +2,7 @@
 
 use url::{Host, Url};
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::monitor::HostPort;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
@@ -23,6 +24,8 @@ pub struct Options {
     pub addresses: AddressPolicy,
     /// How many checks run at once.
     pub limits: Limits,
+    /// Servers that tell a silent target from a blind agent.
+    pub references: Vec<HostPort>,
 }
 
 /// The addresses of one or more coordinators.

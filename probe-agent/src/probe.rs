@@ -1,11 +1,12 @@
 //! The seam between the runner and the checks: what one check is given and what it tells.
 
 use std::future::Future;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use vigilmon_common::certificate::Validity;
 use vigilmon_common::monitor::CAPABILITIES;
-use vigilmon_common::outcome::Outcome;
+use vigilmon_common::outcome::{Outcome, Reason};
 use vigilmon_common::result::{Observation, Phases};
 use vigilmon_common::schedule::CheckSpec;
 
@@ -22,6 +23,8 @@ pub struct Checked {
     pub observation: Option<Box<Observation>>,
     /// Of the certificates that it took, the one that ends first.
     pub certificate: Option<Validity>,
+    /// The addresses that it tried, where none of them answered at all.
+    pub unanswered: Vec<IpAddr>,
 }
 
 impl Checked {
@@ -34,6 +37,7 @@ impl Checked {
             phases: Phases::default(),
             observation: None,
             certificate: None,
+            unanswered: Vec::new(),
         }
     }
 }
@@ -47,5 +51,10 @@ pub trait Probe: Send + Sync + 'static {
     /// What it can do here. Monitors that need more are given to others.
     fn capabilities(&self) -> Vec<&'static str> {
         CAPABILITIES.to_vec()
+    }
+
+    /// What is wrong with the agent itself; it goes with each pulse.
+    fn faults(&self) -> Vec<Reason> {
+        Vec::new()
     }
 }

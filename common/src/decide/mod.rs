@@ -317,11 +317,19 @@ impl MonitorState {
             return;
         }
         if let Outcome::Inconclusive(reason) = &result.outcome {
-            voter.inconclusive = Some(reason.clone());
+            // That an agent is overloaded does not say that it sees again.
+            if !voter.is_blind() {
+                voter.inconclusive = Some(reason.clone());
+                if voter.is_blind() {
+                    self.judge(now, effects);
+                }
+            }
             return;
         }
         let was_down = voter.counts(now, window) && voter.vote == Some(Vote::Down);
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
+        // A result that contradicts a suspended vote does not make it live again.
+        voter.renewed &= voter.counts(now, window);
         voter.absorb(started, &result.outcome, &self.rules);
         voter.note_critical(&result.outcome, result.took, &self.rules);
         let at = self.retire_predecessor(at);

@@ -3,7 +3,7 @@
 //! An agent votes Down after `failures` consecutive Down results, Up after `successes` consecutive
 //! others; until then its former vote stands. The first result other than Down of an agent without
 //! a vote makes it Up. `Inconclusive` results never come here as votes: they neither change, renew
-//! nor break a run.
+//! nor break a run. That of a blind agent suspends its vote until the next conclusive one.
 //!
 //! # What this module does not do
 //! It does not order results (its caller drops those that started before the newest), and it does
@@ -15,7 +15,7 @@ use super::rules::Rules;
 use crate::certificate::Validity;
 use crate::id::AgentId;
 use crate::name::Region;
-use crate::outcome::{Outcome, OutcomeKind, Reason};
+use crate::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use crate::time::Time;
 use crate::vote::SummaryEntry;
 
@@ -122,6 +122,12 @@ impl Voter {
         self.assigned && self.lost.is_none() && self.region_index.is_some()
     }
 
+    pub(super) fn is_blind(&self) -> bool {
+        self.inconclusive
+            .as_ref()
+            .is_some_and(|reason| reason.code == ReasonCode::AgentBlind)
+    }
+
     /// Whether its vote counts.
     pub(super) fn counts(&self, now: Time, window: Duration) -> bool {
         self.counts_until(window).is_some_and(|until| now < until)
@@ -129,7 +135,7 @@ impl Voter {
 
     /// Until when its vote counts, if nothing renews it.
     pub(super) fn counts_until(&self, window: Duration) -> Option<Time> {
-        self.vote?;
+        self.vote.filter(|_| !self.is_blind())?;
         let stale = self.streak.as_ref()?.started + window;
         Some(self.lost.map_or(stale, |at| stale.min(at + LOST_COUNTS)))
     }

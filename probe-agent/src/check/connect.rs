@@ -96,6 +96,7 @@ where
     if addresses.is_empty() {
         return attempt(first).await;
     }
+    trace.raced = addresses.iter().map(SocketAddr::ip).collect();
     let (done, address) = race(first, addresses, attempt).await?;
     trace.address = Some(address);
     Ok(done)

@@ -212,6 +212,7 @@ async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> C
         phases: trace.phases,
         observation,
         certificate: trace.validity,
+        unanswered: Vec::new(),
         ..Checked::bare(verdict.outcome)
     }
 }

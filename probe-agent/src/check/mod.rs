@@ -21,6 +21,7 @@
 //! | [`text`]    | what a body says, whatever its charset                          |
 //! | [`redirect`]| where a hop leads                                               |
 //! | [`cookies`] | what answers set for later hops                                 |
+//! | [`references`] | whether silence is the target's, or the agent is blind       |
 //! | [`pause`]   | whether this process stood still meanwhile                      |
 //! | [`failure`] | errors of the system as outcomes                                |
 
@@ -35,6 +36,7 @@ mod http;
 mod pause;
 mod ping;
 mod redirect;
+pub mod references;
 mod request;
 mod resolve;
 mod tcp;

@@ -1,7 +1,7 @@
 //! What a check has seen so far. It lives outside the check's future, so that it survives when
 //! the timeout drops that.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
@@ -35,6 +35,8 @@ pub(super) struct Trace {
     since: Stopwatch,
     pub(super) phases: Phases,
     pub(super) address: Option<SocketAddr>,
+    /// Further addresses of the host that were raced against it.
+    pub(super) raced: Vec<IpAddr>,
     pub(super) certificate: Option<CertificateDer<'static>>,
     /// Of the certificates that were accepted, those of former hops too, the one that ends first.
     pub(super) validity: Option<Validity>,
@@ -51,6 +53,7 @@ impl Trace {
             since: Stopwatch::start(),
             phases: Phases::default(),
             address: None,
+            raced: Vec::new(),
             certificate: None,
             validity: None,
             status: None,
@@ -117,6 +120,7 @@ impl Trace {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
             certificate: self.validity,
+            unanswered: self.unanswered(&outcome),
             ..Checked::bare(outcome)
         }))
     }
@@ -138,6 +142,19 @@ impl Trace {
             certificate: self.validity,
             ..Checked::bare(verdict.outcome)
         }
+    }
+
+    /// A connection that was accepted or refused is an answer.
+    fn unanswered(&self, outcome: &Outcome) -> Vec<IpAddr> {
+        use ReasonCode::{AgentRoute, TcpUnreachable, Timeout};
+        let code = outcome.reason().map(|reason| reason.code);
+        if self.phases.connect.is_some()
+            || !matches!(code, Some(Timeout | TcpUnreachable | AgentRoute))
+        {
+            return Vec::new();
+        }
+        let first = self.address.iter().map(SocketAddr::ip);
+        first.chain(self.raced.iter().copied()).collect()
     }
 
     /// The outcome of a check that did not end in time.

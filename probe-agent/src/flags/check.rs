@@ -17,6 +17,7 @@ use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::tls;
 
 use super::{Flags, Plan, Surroundings};
+use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
 /// Most checks at once that may be asked for: each holds a socket.
@@ -45,6 +46,9 @@ pub(super) fn check(
     let allow = file.texts("addresses.allow");
     let allow = all_over("--allow-net", &flags.allow_net, allow);
     let addresses = check_allow(&allow, &mut problems);
+    let targets = file.texts("references.targets");
+    let targets = all_over("--references", &flags.references, targets);
+    let references = references::read(&targets, &mut problems);
     let checks = file.number("limits.checks");
     let by_flag = flags.checks.clone();
     let checks = by_flag.map(|text| Given::flag("--checks", text)).or(checks);
@@ -69,6 +73,7 @@ pub(super) fn check(
         ca,
         addresses,
         limits,
+        references,
     };
     problems.or(Plan {
         options,

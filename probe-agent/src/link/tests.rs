@@ -24,6 +24,7 @@ fn options(urls: &[String], ca: &[u8], token: &str) -> Options {
         token: Secret::new(token),
         ca: Some(ca.to_vec()),
         addresses: AddressPolicy::new(Vec::new()),
+        references: Vec::new(),
         limits: Limits::default(),
     }
 }

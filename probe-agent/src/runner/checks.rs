@@ -16,8 +16,9 @@ use vigilmon_runtime::clock;
 use super::Runner;
 use crate::probe::{Checked, Probe};
 
-/// A probe ends by itself within its timeout; one that has not by so much more never will.
-const OVERTIME: Duration = Duration::from_secs(2);
+/// A probe ends by itself within its timeout and a test of the references; one that has not by so much more
+/// never will.
+const OVERTIME: Duration = Duration::from_secs(3);
 /// How often such checks are looked for. This timer also keeps those of checks cheap: tokio makes a
 /// system call for each timer that is earlier than all that it had, and theirs are later than this.
 pub(super) const OVERDUE_EVERY: Duration = Duration::from_millis(200);

@@ -80,6 +80,7 @@ impl<P: Probe> Runner<P> {
                 started: load.started,
                 skipped: load.skipped,
                 lateness_max: load.lateness_max,
+                faults: self.probe.faults(),
                 ..std::mem::take(&mut pulse.health)
             };
         }

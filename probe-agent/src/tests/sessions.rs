@@ -47,6 +47,7 @@ fn start(fake: &Fake, token: &str) -> (Agent, Supervisor) {
         token: Secret::new(token),
         ca: Some(fake.ca.clone()),
         addresses: AddressPolicy::new(Vec::new()),
+        references: Vec::new(),
         limits: Limits::default(),
     };
     let agent = Agent::start_with(options, Scripted, SystemClock::shared(), &supervisor);

@@ -177,6 +177,13 @@ impl HostPort {
         self.name.ip()
     }
 
+    /// Reads a host and a port as people paste them; what is wrong is noted under `field`.
+    pub fn read(field: &str, given: &str, problems: &mut Problems) -> Option<Self> {
+        Self::parse(given, true)
+            .map_err(|refused| refused.note(field, problems))
+            .ok()
+    }
+
     /// Takes the `address` of a draft. `policy` is `None` where nobody connects to the host itself.
     pub(super) fn check(
         given: Option<&str>,

@@ -11,9 +11,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Args;
 use tokio_util::sync::CancellationToken;
+use vigilmon_agent::check::references;
 use vigilmon_agent::{Agent, Coordinators};
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::monitor::HostPort;
 use vigilmon_common::name::{Name, Region};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
 use vigilmon_coordinator::app::{App, Coordinator, Local};
@@ -21,6 +24,7 @@ use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
 use vigilmon_coordinator::engine::{Actor, Handle};
 use vigilmon_coordinator::options::{Flags, Options};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
+use vigilmon_runtime::settings::all_over;
 use vigilmon_runtime::signals::Signals;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_runtime::telemetry;
@@ -49,6 +53,14 @@ pub(crate) struct UpArgs {
         default_value = "us-east,eu-west,ap-southeast"
     )]
     regions: Vec<String>,
+    /// Servers that are asked when a target is silent; if none answers, the agent is blind and does not vote
+    #[arg(
+        long,
+        env = "VIGILMON_REFERENCES",
+        value_name = "HOST:PORT",
+        value_delimiter = ','
+    )]
+    references: Vec<String>,
     /// Add a small site and job, monitors on them, an inbox, and a page to break and mend the site
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_DEMO")]
     demo: bool,
@@ -65,9 +77,16 @@ pub(crate) struct UpArgs {
 
 /// Runs until a signal; the exit code.
 pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
-    let (options, logging) = match args.flags.check(&args.regions) {
-        Ok(checked) => checked,
-        Err(problems) => {
+    let mut problems = Problems::none();
+    let checked = args
+        .flags
+        .check(&args.regions)
+        .map_err(|found| problems.extend(found));
+    let given = all_over("--references", &args.references, Vec::new());
+    let references = references::read(&given, &mut problems);
+    let (options, logging) = match checked {
+        Ok(checked) if problems.is_empty() => checked,
+        _ => {
             output::problems(&problems);
             return Ok(exit::USAGE);
         }
@@ -93,7 +112,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    match runtime.block_on(serve(options, args.demo, wanted))? {
+    match runtime.block_on(serve(options, &references, args.demo, wanted))? {
         None => Ok(exit::DONE),
         Some(failure) => {
             output::failure(&failure);
@@ -126,6 +145,7 @@ async fn apply(wanted: Read, context: &Path) -> Result<(), Failure> {
 /// Runs until a signal, or says why the configuration could not be applied.
 async fn serve(
     options: Options,
+    references: &[HostPort],
     demo: bool,
     mut wanted: Option<Read>,
 ) -> anyhow::Result<Option<Failure>> {
@@ -156,7 +176,7 @@ async fn serve(
     let Some(app) = coordinator.once_leading(&stop).await? else {
         return Ok(None);
     };
-    let started = start_agents(&app, &regions, &addresses, &clock, &agents).await?;
+    let started = start_agents(&app, &regions, &addresses, references, &clock, &agents).await?;
     if let Some(demo) = &app.demo {
         let job = demo::prepare(demo).await?;
         let run = job.run(SharedClock::clone(&clock), agents.stop_token());
@@ -203,6 +223,7 @@ async fn start_agents(
     app: &App,
     regions: &[Region],
     addresses: &AddressPolicy,
+    references: &[HostPort],
     clock: &SharedClock,
     tasks: &Supervisor,
 ) -> anyhow::Result<Vec<Agent>> {
@@ -218,6 +239,7 @@ async fn start_agents(
             ca: Some(app.ca.clone().into_bytes()),
             addresses: addresses.clone(),
             limits: Limits::default(),
+            references: references.to_vec(),
         };
         agents.push(Agent::start(options, SharedClock::clone(clock), tasks)?);
     }
