@@ -261,6 +261,8 @@ reason_codes! {
     AgentBlind = "agent_blind";
     /// A region with monitors has no agent.
     RegionLost = "region_lost";
+    /// A region is blind, or sees many monitors down that the others see up.
+    RegionQuarantined = "region_quarantined";
     /// Monitors lack a verdict though agents are connected.
     MonitorsUnjudged = "monitors_unjudged";
     /// A channel fails.

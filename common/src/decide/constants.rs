@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use crate::fleet::budget::{PER_AGENT, PER_HOST, Rate};
+use crate::fleet::quarantine::Thresholds;
 
 /// See the module.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -22,6 +23,8 @@ pub struct Constants {
     pub flap_changes: usize,
     /// How long a flapping monitor must be well before its incident ends or narrows; zero: no longer than others.
     pub flap_hold: Duration,
+    /// When a region is not trusted.
+    pub quarantine: Thresholds,
     /// Checks outside the slots that one agent may be asked for.
     pub budget_per_agent: Rate,
     /// The same towards one host.
@@ -37,6 +40,7 @@ impl Default for Constants {
             silence_min: Duration::from_secs(600),
             flap_changes: 3,
             flap_hold: Duration::from_secs(20 * 60),
+            quarantine: Thresholds::default(),
             budget_per_agent: PER_AGENT,
             budget_per_host: PER_HOST,
         }

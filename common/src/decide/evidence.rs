@@ -62,6 +62,9 @@ impl MonitorState {
         match self.regions[place].vote {
             Some(Vote::Down) => (Standing::Failing, String::new()),
             Some(Vote::Up) => (Standing::Passing, String::new()),
+            None if self.regions[place].abstains => {
+                (Standing::Abstaining, "the region is quarantined".to_owned())
+            }
             None => {
                 let voted = |voter: &&Voter| voter.vote.is_some();
                 let last = self

@@ -34,6 +34,8 @@ pub enum Input<'a> {
         /// How it stands now.
         status: AgentStatus,
     },
+    /// These regions are quarantined now, and no others.
+    Quarantined(&'a [Region]),
     /// The monitor was saved: its specification, pause or labels may have changed.
     Saved(&'a Monitor),
     /// The monitor is being removed; closes what is open.

@@ -2,6 +2,7 @@
 //! what the monitor is now, and finds when to look again.
 
 use super::region::{RegionState, tally};
+use super::voter::Vote;
 use super::{Activity, Effect, MonitorState, STEPS_MAX, Said, Status, WARM_UP};
 use crate::incident::Scope;
 use crate::time::Time;
@@ -23,6 +24,7 @@ impl MonitorState {
                 }
             }
         }
+        self.outvoted = self.find_outvoted();
         self.settle(now, effects);
         self.warn_of_latency(now, effects);
         if std::mem::take(&mut self.unsaved) {
@@ -52,7 +54,9 @@ impl MonitorState {
                 Some(_) => None,
                 None => region.silent_since.or(Some(now)),
             };
-            region.recovered = region.is_live_up() || (region.recovered && !region.is_down());
+            // That a quarantined region reached the target is still worth knowing.
+            let sees_up = region.sees == Some(Vote::Up) && region.live;
+            region.recovered = sees_up || (region.recovered && !region.is_down());
         }
         let down = self.regions.iter().filter(|region| region.is_down());
         let earliest = down.map(|region| region.down_since).min();
@@ -151,9 +155,15 @@ impl MonitorState {
     }
 
     fn is_steady(&self) -> bool {
+        // An Up result may be what outvotes one of them.
+        let failing = self
+            .regions
+            .iter()
+            .filter(|region| region.sees == Some(Vote::Down));
         self.activity == Activity::Active
             && self.durable.incidents.open.is_none()
             && self.round.is_none()
+            && self.outvoted.len() == failing.count()
             && !self.durable.muted_until_not_down
             && self.durable.muted_regions.is_empty()
             && self.voters.iter().all(|voter| voter.assigned)

@@ -35,6 +35,7 @@ mod flapping;
 mod interface;
 mod judge;
 mod manual;
+mod outvoted;
 mod region;
 mod rounds;
 mod rules;
@@ -52,6 +53,7 @@ mod tests;
 pub use constants::Constants;
 pub use flapping::Flapping;
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};
+pub use outvoted::Outvoted;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use region::{Count, RegionState, Scratch};
@@ -70,6 +72,8 @@ pub struct MonitorState {
     /// Of each assigned region, in the order of the specification.
     regions: Vec<RegionState>,
     voters: Vec<Voter>,
+    quarantined: Vec<Region>,
+    outvoted: Vec<Outvoted>,
     count: Count,
     scratch: Scratch,
     durable: Durable,
@@ -145,6 +149,8 @@ impl MonitorState {
             },
             regions: Vec::new(),
             voters: Vec::new(),
+            quarantined: Vec::new(),
+            outvoted: Vec::new(),
             count: Count::default(),
             scratch: Scratch::default(),
             // A clock that was set back since cannot make it later than now.
@@ -202,6 +208,11 @@ impl MonitorState {
                 region,
                 status,
             } => self.agent_changed(agent, region, status, now, effects),
+            Input::Quarantined(regions) => {
+                self.quarantined = regions.to_vec();
+                self.apply_quarantine();
+                self.judge(now, effects);
+            }
             Input::Saved(monitor) => self.saved(monitor, now, effects),
             Input::Removed => self.removed(now, effects),
             Input::Action(by, action) => return self.act(by, action, now, effects),
@@ -246,6 +257,7 @@ impl MonitorState {
         for region in &mut self.regions {
             region.clock_set(by_millis);
         }
+        self.outvoted = self.find_outvoted();
         for round in self.round.iter_mut().chain(&mut self.recovery) {
             round.clock_set(by_millis);
         }

@@ -24,11 +24,15 @@ use crate::time::Time;
 #[derive(Clone, Debug)]
 pub(super) struct RegionState {
     pub(super) name: Region,
+    /// What its agents make of it; its vote, unless it `abstains`.
+    pub(super) sees: Option<Vote>,
+    /// For a quarantine.
+    pub(super) abstains: bool,
     pub(super) vote: Option<Vote>,
     pub(super) live: bool,
     pub(super) in_window: bool,
     pub(super) confirmed: bool,
-    repeated: bool,
+    pub(super) repeated: bool,
     pub(super) degraded: bool,
     /// Whether it is slower than the second threshold.
     pub(super) critical: bool,
@@ -79,6 +83,8 @@ impl RegionState {
     pub(super) fn new(name: Region, now: Time) -> Self {
         Self {
             name,
+            sees: None,
+            abstains: false,
             vote: None,
             live: false,
             in_window: false,
@@ -218,6 +224,12 @@ fn tally_one<'a>(
     }
     if region.is_live_down() {
         region.run_started = nth(&mut scratch.runs, total / 2);
+    }
+    region.sees = region.vote;
+    if region.abstains {
+        region.vote = None;
+        region.degraded = false;
+        region.critical = false;
     }
 }
 

@@ -195,6 +195,7 @@ impl MonitorState {
         let region = &self.regions[place];
         let free = self.durable.incidents.open.is_none()
             && !self.durable.muted_until_not_down
+            && !self.quarantined.contains(&region.name)
             && self
                 .durable
                 .muted_regions

@@ -63,6 +63,7 @@ impl MonitorState {
                 voter.forget();
             }
         }
+        self.apply_quarantine();
     }
 
     fn suspend(&mut self, activity: Activity, now: Time, effects: &mut Vec<Effect>) {

@@ -7,7 +7,7 @@ use super::{Activity, MonitorState};
 use crate::id::IncidentId;
 use crate::incident::Standing;
 use crate::name::Region;
-use crate::outcome::{OutcomeKind, Reason};
+use crate::outcome::{OutcomeKind, Reason, ReasonCode};
 use crate::time::Time;
 
 /// What a monitor is, in one word for lists.
@@ -149,6 +149,9 @@ impl MonitorState {
         let seen = newest.and_then(|(_, streak)| streak.reason.clone());
         let reason: Option<Reason> = match region.vote {
             Some(_) => seen,
+            None if region.abstains => {
+                Some(Reason::new(ReasonCode::RegionQuarantined, because.as_str()))
+            }
             None => inconclusive().or(seen),
         };
         RegionView {

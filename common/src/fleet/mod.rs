@@ -1,8 +1,9 @@
 //! The fleet: agents, who of them checks what, how often they may be asked, which regions have
-//! none, and which monitors nobody can judge.
+//! none or cannot be trusted, and which monitors nobody can judge.
 
 pub mod assignment;
 pub mod budget;
 pub mod presence;
+pub mod quarantine;
 pub mod system;
 pub mod unjudged;

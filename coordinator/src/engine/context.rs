@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use tokio::sync::watch;
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::decide::{Constants, Durable, MonitorState};
+use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
 use vigilmon_common::id::{ChannelId, Epoch};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::channel::Channel;
@@ -21,7 +21,7 @@ use super::directory::SharedDirectory;
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::incidents::SharedIncidents;
-use super::statuses::MonitorStatuses;
+use super::statuses::{MonitorStatuses, StatusCache};
 use super::uptime::SharedUptime;
 use crate::metrics::Metrics;
 use crate::notify::Waiting;
@@ -96,6 +96,8 @@ pub(crate) struct EngineContext {
     pub(crate) incidents: SharedIncidents,
     /// How each monitor stands.
     pub(crate) statuses: MonitorStatuses,
+    /// The monitors that fail in some regions against the others; mostly none.
+    pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
     /// What was observed and what was down in the last 90 days.
     pub(crate) uptime: SharedUptime,
     /// What the agents may reach, where that is known here.

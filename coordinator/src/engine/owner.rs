@@ -13,10 +13,11 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::decide::{CheckNow, Effect, Input, MonitorState, StatusSummary};
+use vigilmon_common::decide::{CheckNow, Effect, Input, MonitorState, Outvoted, StatusSummary};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::incident::Refusal;
 use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, Stopwatch};
 use vigilmon_runtime::fault;
@@ -51,8 +52,24 @@ struct Watched {
     armed: Option<Time>,
     /// As it was last put into the cache.
     summary: StatusSummary,
+    outvoted: Vec<Outvoted>,
     /// What was stored of it when it was adopted rests on all results that started up to then.
     settled: Time,
+}
+
+impl Watched {
+    fn publish_outvoted(&mut self, context: &EngineContext) {
+        if self.outvoted == self.state.outvoted() {
+            return;
+        }
+        self.outvoted = self.state.outvoted().to_vec();
+        match self.outvoted.is_empty() {
+            true => context.outvoted.remove(self.monitor.id),
+            false => context
+                .outvoted
+                .put([(self.monitor.id, self.outvoted.clone())]),
+        }
+    }
 }
 
 /// Owns some shards.
@@ -64,6 +81,7 @@ pub(crate) struct Owner {
     checks: Vec<(MonitorId, CheckNow)>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     asked_again: HashSet<AgentId>,
+    quarantined: Vec<Region>,
     marked_at: Time,
     started: Time,
     steps: ClockSteps,
@@ -82,6 +100,7 @@ impl Owner {
             checks: Vec::new(),
             summaries: Vec::new(),
             asked_again: HashSet::new(),
+            quarantined: Vec::new(),
             started: marked_at,
             marked_at,
         }
@@ -97,6 +116,7 @@ impl Owner {
             host,
             state,
             armed: None,
+            outvoted: Vec::new(),
         };
         self.context
             .statuses
@@ -190,6 +210,7 @@ impl Owner {
         for (&id, watched) in &mut self.monitors {
             watched.settled = watched.settled.moved(by_millis);
             watched.state.clock_set(by_millis);
+            watched.publish_outvoted(&self.context);
             watched.armed = watched.state.next_wake();
             self.timers
                 .extend(watched.armed.map(|at| Reverse((at, id))));
@@ -248,6 +269,7 @@ impl Owner {
                 }
             }
         }
+        watched.publish_outvoted(&self.context);
         let summary = watched.state.status_summary();
         if summary != watched.summary {
             watched.summary = summary;

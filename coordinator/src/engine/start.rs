@@ -10,6 +10,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{AgentStatus, Constants};
 use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::fleet::presence::Presence;
+use vigilmon_common::fleet::quarantine::Quarantine;
 use vigilmon_common::fleet::system;
 use vigilmon_common::incident::{IncidentLog, Subject};
 use vigilmon_common::monitor::Monitor;
@@ -91,6 +92,12 @@ pub async fn start_with(
         view.monitors = assignments.count(*agent);
     }
     let senders = start_owners(&context, &directory, &state, options.owners.max(1), tasks);
+    let quarantine = Quarantine::new(constants.quarantine, state.incidents.values());
+    for owner in senders.iter() {
+        owner
+            .send(ShardMessage::Quarantined(quarantine.regions()))
+            .await?;
+    }
     tell_start(&senders, &directory, statuses).await?;
     replay(&context, &senders, &state).await?;
 
@@ -110,7 +117,7 @@ pub async fn start_with(
         &context,
         &directory,
         (&senders, &heartbeats),
-        assignments,
+        (assignments, quarantine),
         &state,
         &options,
         now,
@@ -185,6 +192,7 @@ fn environment(
         incidents: SharedIncidents::load(&state.incidents),
         events: Events::new(state.commit),
         statuses: MonitorStatuses::default(),
+        outvoted: Default::default(),
         uptime,
         changed: watch::channel(0).0,
         probe_addresses: options.probe_addresses.clone(),
@@ -341,7 +349,7 @@ fn fleet(
     context: &EngineContext,
     directory: &SharedDirectory,
     (senders, heartbeats): (&Arc<[mpsc::Sender<ShardMessage>]>, &Heartbeats),
-    assignments: Assignments,
+    (assignments, quarantine): (Assignments, Quarantine),
     state: &State,
     options: &Options,
     now: Time,
@@ -383,6 +391,7 @@ fn fleet(
         heartbeats.mailbox.clone(),
         assignments,
         presence,
+        quarantine,
         system,
         monitored,
         options.public_url.clone(),

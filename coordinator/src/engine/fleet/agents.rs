@@ -181,6 +181,7 @@ impl Fleet {
         }
         let effects = self.presence.due(now);
         store(self.presence_effects(effects, now).await)?;
+        store(self.review_quarantine(now).await)?;
         store(self.look_for_unjudged(now).await)
     }
 

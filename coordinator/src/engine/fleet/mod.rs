@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::fleet::presence::Presence;
+use vigilmon_common::fleet::quarantine::Quarantine;
 use vigilmon_common::fleet::unjudged::Watch;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::IncidentLog;
@@ -36,6 +37,7 @@ mod heartbeats;
 mod monitors;
 mod own_downtime;
 mod ping_urls;
+mod quarantine;
 mod regions;
 mod routes;
 mod silences;
@@ -92,6 +94,7 @@ pub(crate) struct Fleet {
     heartbeats: mpsc::Sender<HeartbeatMessage>,
     assignments: Assignments,
     presence: Presence,
+    quarantine: Quarantine,
     unjudged: Watch,
     /// When [`Self::unjudged`] was last asked.
     looked_at: Time,
@@ -116,6 +119,7 @@ impl Fleet {
         heartbeats: mpsc::Sender<HeartbeatMessage>,
         assignments: Assignments,
         presence: Presence,
+        quarantine: Quarantine,
         system: BTreeMap<String, IncidentLog>,
         monitored: HashMap<Region, u32>,
         public_url: String,
@@ -131,6 +135,7 @@ impl Fleet {
             heartbeats,
             assignments,
             presence,
+            quarantine,
             system,
             monitored,
             public_url,

@@ -171,6 +171,11 @@ impl Fleet {
             return Ok(());
         }
         let incident = open.clone();
+        self.save_revised(incident).await
+    }
+
+    /// Commits a system incident that changed without a transition.
+    pub(super) async fn save_revised(&self, incident: Incident) -> Result<(), Failure> {
         let change = Change::PutIncident(Box::new(incident.clone()));
         self.commit(vec![change]).await?;
         self.context.incidents.put(incident);
@@ -215,6 +220,10 @@ impl Fleet {
         let changed = incidents.and_then(|incidents| incidents.act(by.name, what, now));
         let changed = changed.ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
         self.system_changed((*changed).clone(), first, now).await?;
+        if !changed.is_open() {
+            self.quarantine.dismiss(&changed);
+            self.tell_quarantined().await;
+        }
         Ok(*changed)
     }
 
@@ -235,7 +244,7 @@ impl Fleet {
     }
 
     /// Commits a system incident with the messages that its last transition makes.
-    async fn system_changed(
+    pub(super) async fn system_changed(
         &mut self,
         mut incident: Incident,
         mut changes: Vec<Change>,

@@ -49,7 +49,9 @@ impl Fleet {
         let views = self.views(Some(&unknown)).await?;
         let directory = self.directory.read();
         let with_agents = directory.regions_with_agents(now);
-        let has_agent = |region: &Region| with_agents.contains(region);
+        // What a blind or quarantined region leaves unknown, its own incident explains.
+        let has_agent =
+            |region: &Region| with_agents.contains(region) && !self.quarantine.is_told(region);
         let found = views.iter().filter_map(|(&id, view)| {
             let spec = &directory.monitor_by_id(id)?.spec;
             let one = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent)?;

@@ -2,6 +2,7 @@
 //!
 //! Nothing leaves here: what follows is gathered for the group's commit.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use vigilmon_common::decide::{Input, Status};
@@ -35,6 +36,14 @@ impl Owner {
                 for change in changes {
                     self.agent_status(change, now, out);
                 }
+            }
+            ShardMessage::Quarantined(regions) if regions == self.quarantined => {}
+            ShardMessage::Quarantined(regions) => {
+                let ids: BTreeSet<MonitorId> = self.monitors.keys().copied().collect();
+                for id in ids {
+                    let _ = self.decide(id, Input::Quarantined(&regions), now, out);
+                }
+                self.quarantined = regions;
             }
             ShardMessage::Saved(monitor) => self.saved(monitor, now, out),
             ShardMessage::Removed { monitor, done } => {
@@ -114,6 +123,8 @@ impl Owner {
                 .context
                 .monitor_state(&monitor, Default::default(), now);
             self.adopt(Arc::clone(&monitor), state);
+            let regions = self.quarantined.clone();
+            let _ = self.decide(monitor.id, Input::Quarantined(&regions), now, out);
         }
         let _ = self.decide(monitor.id, Input::Saved(&monitor), now, out);
     }

@@ -35,6 +35,8 @@ pub(crate) enum ShardMessage {
     },
     /// Agents were assigned, connected or lost.
     AgentStatus(Vec<AgentStatusChange>),
+    /// These regions are quarantined now, and no others.
+    Quarantined(Vec<Region>),
     /// A monitor was created or changed; it is committed already.
     Saved(Arc<Monitor>),
     /// A monitor is being removed: what is open closes now.
