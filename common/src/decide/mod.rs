@@ -29,6 +29,7 @@ use crate::outcome::Outcome;
 use crate::result::CheckResult;
 use crate::time::Time;
 
+mod advice;
 mod constants;
 mod evidence;
 mod flapping;
@@ -50,6 +51,7 @@ mod warnings;
 #[cfg(test)]
 mod tests;
 
+pub use advice::{advice, detection_bound};
 pub use constants::Constants;
 pub use flapping::Flapping;
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};

@@ -16,7 +16,7 @@
 
 use std::time::Duration;
 
-use super::rules::SPACING;
+use super::rules::{self, SPACING};
 use super::voter::Vote;
 use super::{CheckNow, Effect, MonitorState};
 use crate::id::AgentId;
@@ -75,7 +75,7 @@ impl MonitorState {
             self.second_look(voter, count, now, effects);
             self.round = Some(Round {
                 first_failed_at: started,
-                ends: now + self.rules.round(count),
+                ends: now + rules::round(self.rules.timeout, count),
                 nonces: vec![nonce],
                 looked_twice: vec![first_failing],
             });
@@ -108,7 +108,7 @@ impl MonitorState {
                 self.ask_down(nonce, count, Some(agent), effects);
                 Round {
                     first_failed_at: now,
-                    ends: now + self.rules.round(count),
+                    ends: now + rules::round(self.rules.timeout, count),
                     nonces: vec![nonce],
                     looked_twice: Vec::new(),
                 }

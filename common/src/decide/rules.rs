@@ -69,9 +69,9 @@ impl Rules {
     pub(super) fn silence(&self) -> Duration {
         self.window().max(self.constants.silence_min)
     }
+}
 
-    /// How long a round of so many runs lasts at most.
-    pub(super) fn round(&self, runs: u32) -> Duration {
-        (self.timeout + SPACING) * runs + ROUND_SLACK
-    }
+/// How long a round of so many runs lasts at most.
+pub(super) fn round(timeout: Duration, runs: u32) -> Duration {
+    (timeout + SPACING) * runs + ROUND_SLACK
 }

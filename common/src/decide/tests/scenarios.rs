@@ -273,7 +273,10 @@ fn healed(sim: &mut Sim) {
     );
     let truth_down = sim.world.now;
     sim.truth.fill(true);
-    let opens = rules.interval / regions + rules.timeout + rules.round(rules.failures) + travel;
+    let opens = rules.interval / regions
+        + rules.timeout
+        + rules::round(rules.timeout, rules.failures)
+        + travel;
     sim.run(opens);
     assert_eq!(
         sim.world.scope(),

@@ -1,5 +1,6 @@
 //! `vigilmon apply`, `diff`, `export` and `schema`: the configuration as code.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -369,10 +370,21 @@ impl<'a> Told<'a> {
         })
     }
 
-    /// Says on stderr of whose failures nobody hears any more.
+    /// Says on stderr of whose failures nobody hears any more, and each advice once.
     fn warn(&self) {
         let is = if self.applied { "is" } else { "would be" };
         unheard::warn(is, self.unheard);
+        let mut advised: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for step in self.steps.iter().filter(|step| !step.advice.is_empty()) {
+            advised.entry(&step.advice).or_default().push(&step.name);
+        }
+        for (advice, names) in advised {
+            let mut shown = names[..names.len().min(NAMED_MAX)].join(", ");
+            if names.len() > NAMED_MAX {
+                shown += &format!(" and {} more", names.len() - NAMED_MAX);
+            }
+            output::note(&format!("warning: {shown}: {advice}"));
+        }
     }
 }
 

@@ -285,12 +285,15 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         spec.regions.join(", ")
     );
     let code = done_with_warning(format, &text, show::json(&made), made.unheard.as_ref());
-    warn_of_old_agents(&made);
+    warn(&made);
     Ok(code)
 }
 
-/// Says which regions will not check a monitor because their agents are too old for it.
-fn warn_of_old_agents(monitor: &v1::Monitor) {
+/// Says what is risky about a monitor, and which regions will not check it because their agents are too old.
+fn warn(monitor: &v1::Monitor) {
+    if !monitor.advice.is_empty() {
+        output::note(&format!("warning: {}: {}", monitor.name, monitor.advice));
+    }
     let code = ReasonCode::AgentCapability.as_str();
     let regions = monitor.state.iter().flat_map(|state| &state.regions);
     for region in regions {
@@ -341,7 +344,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         .into_inner();
     let text = format!("saved {}", saved.name);
     let code = done_with_warning(format, &text, show::json(&saved), saved.unheard.as_ref());
-    warn_of_old_agents(&saved);
+    warn(&saved);
     Ok(code)
 }
 

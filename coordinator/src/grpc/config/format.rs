@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use vigilmon_common::decide::advice;
 use vigilmon_common::difference::{Field, difference};
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::name::Name;
@@ -77,7 +78,10 @@ impl ChangeList {
                 monitor::fields(&monitor.spec, &|id| words.name(id))
             });
             let name = &save.now.spec.name;
-            steps.push(step(Object::Monitor, name, save, changes));
+            steps.push(v1::ConfigStep {
+                advice: advice(&save.now.spec).unwrap_or_default().to_owned(),
+                ..step(Object::Monitor, name, save, changes)
+            });
         }
         let gone = plan.gone.iter().map(|gone| &gone.spec.name);
         steps.extend(gone.map(|name| removal(Object::Monitor, name)));
@@ -219,6 +223,7 @@ fn step<T>(
         object: object.as_str().to_owned(),
         name: name.to_string(),
         changes,
+        advice: String::new(),
     }
 }
 
@@ -227,6 +232,6 @@ fn removal(object: Object, name: &Name) -> v1::ConfigStep {
         action: v1::ConfigAction::Delete.into(),
         object: object.as_str().to_owned(),
         name: name.to_string(),
-        changes: Vec::new(),
+        ..Default::default()
     }
 }

@@ -149,6 +149,16 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         format::span_text(spec.interval.as_ref()),
         format::span_text(spec.timeout.as_ref()),
     ));
+    if let Some(bound) = &monitor.told_within {
+        let bound = format::span_text(Some(bound));
+        let condition = match state.status() {
+            v1::MonitorStatus::Unknown => ", once all regions vote",
+            _ => "",
+        };
+        lines.push(format!(
+            "            an outage is told within {bound}{condition}"
+        ));
+    }
     let demands = match &spec.kind {
         Some(v1::monitor_spec::Kind::Http(http)) => {
             (http.connect_to.as_str(), demands::words(http))

@@ -1,0 +1,38 @@
+//! What a monitor's settings amount to, for whoever chooses them.
+
+use std::time::Duration;
+
+use super::rules;
+use crate::monitor::MonitorSpec;
+use crate::quorum::{Policy, Quorum};
+
+/// From a decision to its message.
+const TELLING: Duration = Duration::from_secs(1);
+
+/// What is risky about a monitor's quorum, and what to do about it.
+#[must_use]
+pub fn advice(spec: &MonitorSpec) -> Option<&'static str> {
+    let quorum = Quorum::new(spec.quorum, spec.regions.len()).ok()?;
+    let (required, assigned) = (quorum.required(), quorum.assigned());
+    let is_any = spec.quorum == Policy::Any || (required == 1 && assigned > 1);
+    if is_any && spec.failures.get() == 1 {
+        Some("`any` with `failures 1` pages on two lost answers in one region; set failures to 3")
+    } else if required == assigned && assigned > 1 {
+        Some(
+            "all regions must agree, so with one lost region nothing is decided; use `majority` of three or more",
+        )
+    } else {
+        None
+    }
+}
+
+/// How soon an outage in all regions is told while `watching` of them check it and see it up: the widest gap between
+/// their slots, a check that times out, and a round.
+#[must_use]
+pub fn detection_bound(spec: &MonitorSpec, watching: usize) -> Duration {
+    let assigned = spec.regions.len();
+    let gaps = assigned - watching.clamp(1, assigned) + 1;
+    let first_check = spec.interval * gaps as u32 / assigned as u32 + spec.timeout;
+    let bound = first_check + rules::round(spec.timeout, spec.failures.get().into()) + TELLING;
+    Duration::from_secs(bound.as_secs() + u64::from(bound.subsec_nanos() > 0))
+}
