@@ -20,6 +20,7 @@ use crate::{store, v1};
 mod check;
 
 pub use check::kind_to_wire;
+pub(super) use check::kind_to_wire_masked;
 
 /// What stands in place of a secret.
 pub const MASK: &str = "…";
@@ -49,18 +50,6 @@ macro_rules! carries_kind {
 }
 
 carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
-
-/// A kind of check for the public API, secrets masked.
-pub(super) fn kind_to_wire_masked(kind: &Kind) -> WireKind {
-    if let Some(http) = kind.http() {
-        return WireKind::Http(http_to_wire_masked(http));
-    }
-    let mut wire = kind_to_wire(kind);
-    if let WireKind::Check(check) = &mut wire {
-        mask(&mut check.client_key);
-    }
-    wire
-}
 
 /// The kind that came, as a draft; `None` where this version does not know it. What has no form in
 /// a draft is noted, by the names below the kind.

@@ -20,7 +20,7 @@ pub mod text;
 pub use channel::{CHANNEL, DISCORD, EMAIL, REGION, SLACK, WEBHOOK};
 pub use field::{Case, Field};
 pub use heartbeat::HEARTBEAT;
-pub use monitor::{HTTP, MONITOR};
+pub use monitor::MONITOR;
 pub use route::{MATCH, ROUTE, STEP};
 pub use status_page::STATUS_PAGE;
 

@@ -83,7 +83,7 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
 
 /// HTTP checks, in the kind `http` of a monitor.
 #[rustfmt::skip] // a row or two a key
-pub static HTTP: Table<v1::MonitorSpec> = Table {
+static HTTP: Table<v1::MonitorSpec> = Table {
     what: "an HTTP check",
     keys: &[
         key("url", Text(http!(url)), "An http or https URL").needed()

@@ -1,4 +1,4 @@
-//! The kinds that are younger than `http`: one message, with the options that they share beside the kind.
+//! Each kind of check to its message and back. All but `http` share one, with their common options.
 
 use vigilmon_common::monitor::dns::Transport;
 use vigilmon_common::monitor::{
@@ -8,8 +8,8 @@ use vigilmon_common::monitor::{
 use vigilmon_common::problem::Problems;
 
 use super::{
-    client_cert, client_key, http_to_wire, ip_from_wire, ip_to_wire, list, optional_span, spans,
-    spans_to_wire, text, thresholds_to_wire,
+    client_cert, client_key, http_to_wire, http_to_wire_masked, ip_from_wire, ip_to_wire, list,
+    mask, optional_span, spans, spans_to_wire, text, thresholds_to_wire,
 };
 use crate::convert::duration;
 use crate::v1;
@@ -31,6 +31,22 @@ pub fn kind_to_wire(kind: &Kind) -> v1::monitor_spec::Kind {
         Kind::Ping(ping) => Check(ping_to_wire(ping)),
         Kind::Dns(dns) => Check(dns_to_wire(dns)),
         Kind::Grpc(grpc) => Check(grpc_to_wire(grpc)),
+    }
+}
+
+/// A kind of check for the public API, secrets masked.
+pub(in crate::convert) fn kind_to_wire_masked(kind: &Kind) -> v1::monitor_spec::Kind {
+    use v1::monitor_spec::Kind::{Check, Http};
+    match kind {
+        Kind::Http(http) => Http(http_to_wire_masked(http)),
+        // No `_`: whoever adds a kind decides here whether it has secrets of its own.
+        Kind::Tcp(_) | Kind::Tls(_) | Kind::Ping(_) | Kind::Dns(_) | Kind::Grpc(_) => {
+            let mut wire = kind_to_wire(kind);
+            if let Check(check) = &mut wire {
+                mask(&mut check.client_key);
+            }
+            wire
+        }
     }
 }
 

@@ -152,7 +152,11 @@ pub(super) fn json_of_check(check: &v1::CheckKind) -> Value {
     value["max_latency_ms"] = millis(check.max_latency.as_ref());
     value["degraded_latency_ms"] = all_millis(&check.degraded_latency);
     value["ip"] = json!(ip(check.ip));
-    if !matches!(check.kind, Some(Kind::Ping(_) | Kind::Dns(_))) {
+    let may_speak_tls = match check.kind {
+        Some(Kind::Tcp(_) | Kind::Tls(_) | Kind::Grpc(_)) | None => true,
+        Some(Kind::Ping(_) | Kind::Dns(_)) => false,
+    };
+    if may_speak_tls {
         value["insecure"] = json!(check.insecure);
         value["cert_warn_days"] = days(&check.cert_warn);
         value["tls_ca"] = json!(!check.tls_ca.is_empty());
