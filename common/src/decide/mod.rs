@@ -340,7 +340,7 @@ impl MonitorState {
             }
             return;
         }
-        let was_down = voter.counts(now, window) && voter.vote == Some(Vote::Down);
+        let was_down = voter.is_failing(now, window);
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
         // A result that contradicts a suspended vote does not make it live again.
         voter.renewed &= voter.counts(now, window);

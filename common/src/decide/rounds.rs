@@ -1,7 +1,7 @@
 //! Rounds: the immediate re-check of other regions and the first failing agent, and what else is asked
 //! outside the slots.
 //!
-//! A round of suspicion starts at a counted Down result of an agent whose own vote is not Down,
+//! A round of suspicion starts at a counted Down result of an agent that was not failing before,
 //! while no global incident is open. All others are asked at once, the first failing agent 1 s later. "All
 //! others" are the agents of the other regions and the first failing agent's neighbours in its own: a region
 //! needs a majority of its agents. One round at a time; a further such result joins the running
@@ -54,7 +54,7 @@ impl Round {
 }
 
 impl MonitorState {
-    /// A Down result of a voter whose vote is not Down: starts a round or joins the running one.
+    /// A Down result of a voter that was not failing: starts a round or joins the running one.
     pub(super) fn suspect(
         &mut self,
         voter: usize,

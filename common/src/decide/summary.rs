@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::voter::{Vote, Voter};
+use super::voter::Vote;
 use super::{Activity, Effect, MonitorState};
 use crate::id::AgentId;
 use crate::time::Time;
@@ -33,16 +33,14 @@ impl MonitorState {
             return;
         }
         let window = self.rules.window();
-        let votes_down =
-            |voter: &Voter| voter.counts(now, window) && voter.vote == Some(Vote::Down);
-        let was_down = votes_down(&self.voters[voter]);
+        let was_down = self.voters[voter].is_failing(now, window);
         if !self.is_known(voter, entry, now) {
             let presumed = self.presumed(voter);
             self.voters[voter].restore(entry, now, &self.rules, presumed);
         } else if self.voters[voter].renewed {
             return;
         }
-        let is_down = votes_down(&self.voters[voter]);
+        let is_down = self.voters[voter].is_failing(now, window);
         let turned = is_down && !was_down;
         if turned && !self.is_known_down() {
             self.suspect(voter, now - entry.age, None, now, effects);

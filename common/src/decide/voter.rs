@@ -122,6 +122,13 @@ impl Voter {
         self.assigned && self.lost.is_none() && self.region_index.is_some()
     }
 
+    /// Whether it votes Down and its newest result says so too: one more failure is no news.
+    pub(super) fn is_failing(&self, now: Time, window: Duration) -> bool {
+        self.counts(now, window)
+            && self.vote == Some(Vote::Down)
+            && self.streak.as_ref().is_some_and(Streak::is_down)
+    }
+
     pub(super) fn is_blind(&self) -> bool {
         self.inconclusive
             .as_ref()

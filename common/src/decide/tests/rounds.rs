@@ -298,3 +298,15 @@ fn nonces_tell_all_requests_of_an_agent_apart() {
     }
     assert!(seen.len() > 50);
 }
+
+#[test]
+fn a_failure_after_too_few_successes_gets_its_second_look() {
+    let mut monitor = monitor(1);
+    monitor.spec.successes = NonZeroU8::new(3).unwrap();
+    let mut world = World::up(monitor);
+    world.pass_seeing(secs(30), &[down()]);
+    world.pass_seeing(secs(30), &[Outcome::Up]);
+    world.effects.clear();
+    world.hear(0, &down());
+    assert_eq!(world.asked(), [(0, 1, 1)]);
+}
