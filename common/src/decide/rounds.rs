@@ -5,7 +5,7 @@
 //! while no global incident is open. All others are asked at once, the first failing agent 1 s later. "All
 //! others" are the agents of the other regions and the first failing agent's neighbours in its own: a region
 //! needs a majority of its agents. One round at a time; a further such result joins the running
-//! one and adds only its own second look.
+//! one and adds only its own second look, unless that agent has seen it up since the round began.
 //!
 //! A round of recovery starts at a result other than Down of an agent that votes Down, while an
 //! incident is open, in all regions that vote Down.
@@ -65,7 +65,16 @@ impl MonitorState {
     ) {
         let count = self.rules.failures;
         let first_failing = self.voters[voter].agent;
-        let Some(mut round) = self.round.take() else {
+        // What the running round found is out of date where a slot fails after it was seen up. Answers start no
+        // rounds: on a lossy line they would never end.
+        let last_up = self.voters[voter]
+            .streak
+            .as_ref()
+            .and_then(|streak| streak.other);
+        let is_outdated = |round: &Round| {
+            matches!(run, Some(Run::Slot(_))) && last_up > Some(round.first_failed_at)
+        };
+        let Some(mut round) = self.round.take().filter(|round| !is_outdated(round)) else {
             let nonce = self.next_nonce(now);
             for other in self.voters.iter().filter(|s| s.agent != first_failing) {
                 if other.can_be_asked() {

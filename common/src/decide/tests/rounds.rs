@@ -310,3 +310,14 @@ fn a_failure_after_too_few_successes_gets_its_second_look() {
     world.hear(0, &down());
     assert_eq!(world.asked(), [(0, 1, 1)]);
 }
+
+#[test]
+fn an_outage_during_a_round_that_found_nothing_starts_another() {
+    let mut world = World::up(monitor(3));
+    world.hear(0, &down());
+    world.pass(secs(1));
+    world.all(&Outcome::Up);
+    world.effects.clear();
+    world.hear(1, &down());
+    assert_eq!(world.asked(), [(0, 0, 1), (2, 0, 1), (1, 1, 1)]);
+}
