@@ -231,7 +231,12 @@ impl Delivery {
     }
 
     /// Takes a pending row in.
-    fn admit(&mut self, row: Row, step: &mut Step<'_>) {
+    fn admit(&mut self, mut row: Row, step: &mut Step<'_>) {
+        // It was made in the future: the clock was set back while nobody watched, by an unknown span.
+        if row.created_at > step.now {
+            (row.created_at, row.next_at) = (step.now, step.now);
+            row.first_failed_at = row.first_failed_at.map(|_| step.now);
+        }
         let id = row.id;
         if row.attempts > 0 && row.first_failed_at.is_some() {
             let queue = self.queues.queue(&Destination::of(&row));
