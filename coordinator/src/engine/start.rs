@@ -82,8 +82,12 @@ pub async fn start_with(
     constants: Constants,
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
-    let state = options.stores.state.load().await?;
+    let mut state = options.stores.state.load().await?;
     let now = options.clock.now();
+    for agent in state.agents.values_mut() {
+        // The clock may have been set back since.
+        agent.lost_at = agent.lost_at.map(|at| at.min(now));
+    }
     let directory = SharedDirectory::new(Directory::load(&state, now));
     let uptime = SharedUptime::load(&options.stores, &state, now).await?;
     let context = environment(&options, constants, &directory, &state, uptime);
