@@ -177,7 +177,12 @@ impl MonitorState {
             .durable
             .said
             .get_or_insert(Said { status, since: now });
-        for at in state.durable.flapping.times() {
+        let Durable {
+            flapping,
+            incidents,
+            ..
+        } = &mut state.durable;
+        for at in flapping.times().chain(&mut incidents.last_ended_at) {
             *at = now.min(*at);
         }
         state.assign(&monitor.spec.regions, now);

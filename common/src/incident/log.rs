@@ -121,7 +121,8 @@ impl IncidentLog {
         let mut closed = self.open.take()?;
         closed.end(resolution, ended_at, now);
         closed.add(TransitionKind::Resolved, author, evidence, now);
-        self.last_ended_at = closed.ended_at;
+        // Where the clock was set back, the incident started in what is the future now.
+        self.last_ended_at = closed.ended_at.map(|at| at.min(now));
         Some(Box::new(closed))
     }
 
