@@ -34,6 +34,8 @@ pub enum Input<'a> {
         /// How it stands now.
         status: AgentStatus,
     },
+    /// The results from before a start were applied again. Their votes decide nothing more until they are renewed.
+    Replayed,
     /// These regions are quarantined now, and no others.
     Quarantined(&'a [Region]),
     /// The monitor was saved: its specification, pause or labels may have changed.

@@ -215,6 +215,12 @@ impl MonitorState {
                 region,
                 status,
             } => self.agent_changed(agent, region, status, now, effects),
+            Input::Replayed => {
+                self.voters
+                    .iter_mut()
+                    .for_each(|voter| voter.renewed = false);
+                self.judge(now, effects);
+            }
             Input::Quarantined(regions) => {
                 self.quarantined = regions.to_vec();
                 self.apply_quarantine();

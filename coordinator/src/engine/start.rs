@@ -340,6 +340,9 @@ async fn replay(
             owner.send(ShardMessage::Replay(results)).await?;
         }
     }
+    for owner in senders {
+        owner.send(ShardMessage::Replayed).await?;
+    }
     if count > 0 {
         tracing::info!(
             results = count,

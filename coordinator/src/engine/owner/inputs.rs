@@ -31,6 +31,7 @@ impl Owner {
                     }
                 }
             }
+            ShardMessage::Replayed => self.decide_all(&Input::Replayed, now, out),
             ShardMessage::Summary { agent, entries } => self.summary(agent, entries, now, out),
             ShardMessage::AgentStatus(changes) => {
                 for change in changes {
@@ -39,10 +40,7 @@ impl Owner {
             }
             ShardMessage::Quarantined(regions) if regions == self.quarantined => {}
             ShardMessage::Quarantined(regions) => {
-                let ids: BTreeSet<MonitorId> = self.monitors.keys().copied().collect();
-                for id in ids {
-                    let _ = self.decide(id, Input::Quarantined(&regions), now, out);
-                }
+                self.decide_all(&Input::Quarantined(&regions), now, out);
                 self.quarantined = regions;
             }
             ShardMessage::Saved(monitor) => self.saved(monitor, now, out),
@@ -67,6 +65,13 @@ impl Owner {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));
             }
+        }
+    }
+
+    fn decide_all(&mut self, input: &Input<'_>, now: Time, out: &mut PendingCommit) {
+        let ids: BTreeSet<MonitorId> = self.monitors.keys().copied().collect();
+        for id in ids {
+            let _ = self.decide(id, input.clone(), now, out);
         }
     }
 

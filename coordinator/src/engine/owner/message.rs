@@ -26,6 +26,8 @@ pub(crate) enum ShardMessage {
     },
     /// Results that were stored before a start and are applied again.
     Replay(Vec<RegionResult>),
+    /// Those were all.
+    Replayed,
     /// An agent's vote summary.
     Summary {
         /// Whose.
