@@ -146,6 +146,8 @@ pub struct Batch {
     /// When it left, by the clock that the starts are told by. On the wire starts are ages, so
     /// that the receiver has both by its own clock.
     pub sent: Time,
+    /// The same moment by the clock of the agent's pulses; older agents do not say.
+    pub agent_clock: Option<Time>,
     /// The results; `agent` is filled in by the coordinator.
     pub results: Vec<CheckResult>,
     /// The numbers, ascending, of those that could not be read and are missing in `results`.

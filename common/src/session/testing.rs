@@ -160,6 +160,7 @@ pub(super) fn batch(first_seq: u64, sent: Time, results: Vec<CheckResult>) -> Ba
     Batch {
         first_seq,
         sent,
+        agent_clock: None,
         results,
         unreadable: Vec::new(),
     }

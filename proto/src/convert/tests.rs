@@ -134,6 +134,7 @@ fn an_unreadable_result_is_told_by_its_number_and_the_others_are_read() {
         .chain([good])
         .collect();
     let wire = v1::ResultBatch {
+        wall_clock_ms: None,
         first_seq: 5,
         results,
     };
@@ -148,6 +149,7 @@ fn a_batch_cannot_be_numbered_past_the_end_or_from_zero() {
     let results = vec![v1::Result::default()];
     for first_seq in [0, u64::MAX] {
         let wire = v1::ResultBatch {
+            wall_clock_ms: None,
             first_seq,
             results: results.clone(),
         };

@@ -246,6 +246,7 @@ impl Agent {
             });
         }
         let batch = v1::ResultBatch {
+            wall_clock_ms: None,
             first_seq: self.sent + 1,
             results,
         };

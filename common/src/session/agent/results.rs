@@ -67,6 +67,7 @@ impl AgentEnd {
             out.push(Effect::Send(AgentMessage::Results(Batch {
                 first_seq,
                 sent: now,
+                agent_clock: Some(now),
                 results,
                 unreadable: Vec::new(),
             })));
@@ -138,6 +139,7 @@ fn send_back(old: &mut ResultQueue, credits: usize, now: Time, out: &mut Vec<Eff
         out.push(Effect::SendBackfill(Batch {
             first_seq,
             sent: now,
+            agent_clock: Some(now),
             results,
             unreadable: Vec::new(),
         }));

@@ -12,6 +12,8 @@ use crate::time::Time;
 
 /// How long results are kept; older ones come too late for everything.
 pub const KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 3600);
+/// A session does not outlive a longer stall; what seems to have travelled longer has a wrong clock.
+const DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// What results of one agent are judged by.
 #[derive(Clone, Debug)]
@@ -31,9 +33,13 @@ impl Judge {
         let Batch {
             first_seq,
             sent,
+            agent_clock,
             mut results,
             unreadable,
         } = batch;
+        // Batches that waited in a stalled connection come together: dated by their arrival, they would lose their order.
+        let delay = agent_clock.map(|theirs| now.since(self.offset.to_ours(theirs)));
+        let left = now - delay.unwrap_or_default().min(DELAY_MAX);
         let mut unreadable = unreadable.into_iter().peekable();
         let mut next = first_seq;
         let mut number = |refused: &mut Vec<Refused>| {
@@ -50,7 +56,7 @@ impl Judge {
         results.retain_mut(|result| {
             let seq = number(refused);
             result.agent = self.agent;
-            result.started = now - sent.since(result.started);
+            result.started = left - sent.since(result.started);
             let why = self.why_not(result, now);
             refused.extend(why.map(|why| Refused { seq, why }));
             why.is_none()

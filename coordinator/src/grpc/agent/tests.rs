@@ -196,6 +196,7 @@ impl Agent {
 
     fn batch(&self, first_seq: u64, results: Vec<CheckResult>) -> Batch {
         Batch {
+            agent_clock: None,
             first_seq,
             sent: self.clock.now(),
             results,

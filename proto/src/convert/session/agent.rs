@@ -114,6 +114,7 @@ pub fn batch_to_wire(batch: &Batch) -> v1::ResultBatch {
     let results = batch.results.iter();
     v1::ResultBatch {
         first_seq: batch.first_seq,
+        wall_clock_ms: batch.agent_clock.map(Time::as_millis),
         results: results
             .map(|result| result_to_wire(result, batch.sent))
             .collect(),
@@ -149,6 +150,7 @@ pub fn batch_from_wire(
     Ok(Batch {
         first_seq: wire.first_seq,
         sent: received,
+        agent_clock: wire.wall_clock_ms.map(Time::from_millis),
         results,
         unreadable,
     })

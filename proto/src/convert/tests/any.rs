@@ -344,6 +344,7 @@ pub(super) fn agent_message() -> impl Strategy<Value = AgentMessage> {
             AgentMessage::Results(Batch {
                 first_seq,
                 sent: SENT,
+                agent_clock: Some(SENT),
                 results,
                 unreadable: Vec::new(),
             })
