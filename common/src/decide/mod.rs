@@ -333,6 +333,7 @@ impl MonitorState {
         if self.steady && up && self.voters[at].renew(started, now, window) {
             return;
         }
+        let presumed = self.presumed(at);
         let voter = &mut self.voters[at];
         let newer = voter
             .streak
@@ -350,6 +351,14 @@ impl MonitorState {
                 }
             }
             return;
+        }
+        // Results that are applied again after a start begin in the middle of a run.
+        if voter.lost.is_some()
+            && voter.vote.is_none()
+            && presumed == Vote::Down
+            && !self.durable.recovered.contains(&voter.region)
+        {
+            (voter.vote, voter.down_since) = (Some(presumed), started);
         }
         let was_down = voter.is_failing(now, window);
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);

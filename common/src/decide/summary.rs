@@ -63,7 +63,7 @@ impl MonitorState {
     }
 
     /// The former vote of an agent that says too little about it: the one that changes least.
-    fn presumed(&self, voter: usize) -> Vote {
+    pub(super) fn presumed(&self, voter: usize) -> Vote {
         let region = &self.voters[voter].region;
         let incident = self.durable.incidents.open.as_ref();
         let named = incident.is_some_and(|i| i.named.binary_search(region).is_ok());
