@@ -150,10 +150,10 @@ impl MonitorState {
             ),
             Decided::Flapping => (
                 format!(
-                    "{up} of {all} vote Up, but it went down or changed its scope {} times within an hour",
+                    "it went down or changed its scope {} times within an hour; {up} of {all} vote Up now",
                     self.rules.constants.flap_changes
                 ),
-                "with fewer, the incident would have ended or narrowed now".to_owned(),
+                "with fewer changes, each would have been told".to_owned(),
             ),
             Decided::Closed(Resolution::Refuted) => (
                 format!("{}, and regional incidents are off", self.refuted()),

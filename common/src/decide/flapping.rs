@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::evidence::Decided;
 use super::{Effect, MonitorState};
+use crate::duration;
 use crate::incident::{Author, Scope, TransitionKind};
 use crate::time::Time;
 
@@ -95,13 +96,36 @@ impl MonitorState {
             .durable
             .flapping
             .told_at
-            .is_some_and(|at| now < at + HOUR)
+            .is_none_or(|at| now >= at + HOUR)
         {
-            return;
+            let hold = duration::format(self.rules.constants.flap_hold);
+            let (state, next) = match self.durable.flapping.held_since {
+                Some(_) => ("up", "ends"),
+                None => ("up in most regions", "narrows"),
+            };
+            let note = format!(
+                "{state} for now; the incident {next} once that has held for {hold}, and outages until then get no message of their own"
+            );
+            self.tell_flapping(note, now, effects);
         }
+    }
+
+    /// When to say that it went down again and stayed so: "up for now" must not be the last word on an outage.
+    pub(super) fn relapse_due_at(&self) -> Option<Time> {
+        let flapping = &self.durable.flapping;
+        let (told_at, &down_at) = flapping.told_at.zip(flapping.changes.last())?;
+        let last_word = self
+            .incident()?
+            .transitions
+            .iter()
+            .rfind(|it| it.by.is_none())?;
+        let is_untold = last_word.kind == TransitionKind::Flapping && told_at < down_at;
+        (is_untold && self.is_known_down())
+            .then(|| (told_at + HOUR).max(down_at + self.rules.constants.flap_hold))
+    }
+
+    fn tell_flapping(&mut self, note: String, now: Time, effects: &mut Vec<Effect>) {
         self.durable.flapping.told_at = Some(now);
-        let hold = crate::duration::format(self.rules.constants.flap_hold);
-        let note = format!("up for now; the incident ends once that has held for {hold}");
         let author = Author { by: None, note };
         let evidence = Some(self.evidence(&Decided::Flapping, now));
         let incidents = &mut self.durable.incidents;
@@ -112,7 +136,16 @@ impl MonitorState {
     }
 
     /// One Down vote begins the hold anew; downtime goes on only with confirmed ones.
-    pub(super) fn note_down(&mut self, now: Time) {
+    pub(super) fn note_down(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        if self.rules.quorum.is_met(self.count.deciding)
+            && self.relapse_due_at().is_some_and(|at| at <= now)
+        {
+            self.tell_flapping(
+                "down again, and it has stayed down".to_owned(),
+                now,
+                effects,
+            );
+        }
         if self.count.down > 0 {
             self.unsaved |= self.durable.flapping.held_since.take().is_some();
         }

@@ -16,7 +16,7 @@ impl MonitorState {
             self.end_rounds(now);
             self.count_votes(now);
             self.remember(now);
-            self.note_down(now);
+            self.note_down(now, effects);
             self.ask_what_is_due(now, effects);
             for _ in 0..STEPS_MAX {
                 if !self.step(now, effects) {
@@ -199,6 +199,7 @@ impl MonitorState {
         all.chain(narrows)
             .chain(narrows_held)
             .chain(self.held_until())
+            .chain(self.relapse_due_at())
             .chain(self.next_periodic_ask())
             .chain(self.degraded_clears_at())
             .chain(unsaid)

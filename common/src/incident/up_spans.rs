@@ -29,7 +29,12 @@ impl UpSpans {
 
     pub(crate) fn end(&mut self, at: Time) {
         let spans = &mut self.ended;
-        spans.extend(self.since.take().map(|from| (from, at.max(from))));
+        spans.extend(
+            self.since
+                .take()
+                .filter(|&from| from < at)
+                .map(|from| (from, at)),
+        );
         if spans.len() > SPANS_MAX
             && let Some(later) = (1..spans.len()).min_by_key(|&i| spans[i].0.since(spans[i - 1].1))
         {

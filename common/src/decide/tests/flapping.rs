@@ -95,3 +95,12 @@ fn resolved_by_hand_during_the_hold_it_has_recovered() {
     assert_eq!(incident.resolution, Some(Resolution::Recovered));
     assert_eq!(incident.duration(), Some(secs(30)));
 }
+
+#[test]
+fn that_it_stays_down_after_flapping_is_told_once() {
+    let mut world = flapping();
+    world.pass_seeing(secs(3 * 3600), &[down(), down(), down()]);
+    let last = world.last_incident().transitions.pop().unwrap();
+    assert_eq!(last.note, "down again, and it has stayed down");
+    assert_eq!(world.transitions(), [Flapping]);
+}
