@@ -1,0 +1,359 @@
+//! An agent: the product's `Scheduler` and `AgentEnd`, with checks that see what the world's faults say.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout_at;
+use vigilmon_common::id::{AgentId, BootId};
+use vigilmon_common::name::Name;
+use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_common::result::{CheckResult, Phases};
+use vigilmon_common::schedule::{self, Ask, DueRun, Now, Scheduler, Target, Ticket};
+use vigilmon_common::session::AgentMessage;
+use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
+use vigilmon_common::time::Time;
+use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
+
+use crate::dice::Dice;
+use crate::faults::{FOR_EVER, Kind, Link};
+use crate::link::{self, Receiver, Sender};
+use crate::mutants::Defect;
+use crate::oracle::{Check, Load, Saw};
+use crate::session::{self, Upstream};
+use crate::simulation::Sim;
+use crate::world::{BEGIN, millis, secs};
+
+struct Agent {
+    sim: Arc<Sim>,
+    number: usize,
+    region: usize,
+    dice: Dice,
+    /// What its wall clock would have shown at the beginning.
+    clock: Time,
+    scheduler: Scheduler,
+    session: AgentEnd,
+    effects: VecDeque<Effect>,
+    link: Option<(Sender<Upstream>, Receiver<Input>)>,
+    underway: Vec<Underway>,
+    is_blind: bool,
+    load: Load,
+}
+
+struct Underway {
+    run: DueRun,
+    ticket: Ticket,
+    started: Duration,
+    ends: Duration,
+    saw: Saw,
+}
+
+/// Runs an agent, and starts it again after each kill.
+pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
+    let mut dice = Dice(sim.world.seed.rotate_left(16) ^ agent as u64);
+    for kill in sim
+        .world
+        .faults
+        .iter()
+        .filter(|fault| fault.kind == Kind::AgentKilled { agent })
+    {
+        if sim.now() < kill.at {
+            let _ = timeout_at(
+                sim.instant(kill.at),
+                Agent::new(&sim, agent, &mut dice).run(),
+            )
+            .await;
+        }
+        sim.sleep_until(kill.until).await;
+    }
+    Agent::new(&sim, agent, &mut dice).run().await;
+}
+
+impl Agent {
+    fn new(sim: &Arc<Sim>, number: usize, dice: &mut Dice) -> Self {
+        let region = sim.world.agents[number];
+        // A wrong clock moves the slots; these are wrong by whole intervals, so that regions stay evenly spread.
+        let clock = BEGIN.moved(dice.pick(&[0, 0, 0, -7_200_000, 3_600_000]));
+        let settings = Settings {
+            name: Name::parse(&format!("a{number}")).unwrap(),
+            boot: BootId::from_bytes(dice.id()),
+            build: String::new(),
+            capabilities: Vec::new(),
+            region: sim.world.regions[region].clone(),
+            limits: Limits::DEFAULT,
+        };
+        sim.record().agents[number].assigned.clear();
+        Self {
+            sim: sim.clone(),
+            number,
+            region,
+            dice: Dice(dice.number()),
+            clock,
+            scheduler: Scheduler::new(schedule::Limits::default()),
+            session: AgentEnd::new(settings, clock + sim.now()),
+            effects: VecDeque::new(),
+            link: None,
+            underway: Vec::new(),
+            is_blind: false,
+            load: Load::default(),
+        }
+    }
+
+    async fn run(mut self) {
+        let (sim, agent) = (self.sim.clone(), self.number);
+        for fault in sim
+            .world
+            .faults
+            .iter()
+            .filter(|fault| fault.at >= sim.now())
+        {
+            if fault.kind == (Kind::AgentFrozen { agent }) {
+                self.work_until(fault.at).await;
+                self.underway
+                    .iter_mut()
+                    .for_each(|check| check.saw = Saw::Nothing);
+                sim.sleep_until(fault.until).await;
+            } else if fault.kind
+                == (Kind::Link {
+                    agent,
+                    how: Link::Reset,
+                })
+            {
+                self.work_until(fault.at).await;
+                self.disconnect();
+            }
+        }
+        self.work_until(FOR_EVER).await;
+    }
+
+    async fn work_until(&mut self, end: Duration) {
+        while self.sim.now() < end {
+            let session = self.session.next_wake().map(|at| at.since(self.clock));
+            let checks = self.underway.iter().map(|check| check.ends);
+            let wake = checks
+                .chain(session)
+                .chain(self.scheduler.next_wake())
+                .fold(end, Duration::min);
+            let message = async {
+                match &mut self.link {
+                    Some((_, inbound)) => inbound.receive().await,
+                    None => std::future::pending().await,
+                }
+            };
+            match timeout_at(self.sim.instant(wake), message).await {
+                Ok(Some((input, _))) => self.session(input),
+                Ok(None) => self.disconnect(),
+                Err(_) => {
+                    self.finish_checks();
+                    self.schedule(schedule::Input::Tick);
+                    self.session(Input::Tick);
+                }
+            }
+        }
+    }
+
+    fn wall(&self) -> Time {
+        self.clock + self.sim.now()
+    }
+
+    fn session(&mut self, input: Input) {
+        let mut effects = Vec::new();
+        self.session.on(input, self.wall(), &mut effects);
+        self.effects.extend(effects);
+        while let Some(effect) = self.effects.pop_front() {
+            self.perform(effect);
+        }
+    }
+
+    fn perform(&mut self, effect: Effect) {
+        match effect {
+            Effect::Connect => self.connect(),
+            Effect::Disconnect => self.disconnect(),
+            Effect::Send(mut message) => {
+                if let AgentMessage::Pulse(pulse) = &mut message {
+                    self.is_blind = self.is_blind
+                        && self.sim.is_active(Kind::Blind {
+                            region: self.region,
+                        });
+                    pulse.health.faults.extend(
+                        self.is_blind
+                            .then(|| Reason::new(ReasonCode::AgentBlind, "")),
+                    );
+                }
+                self.send(Upstream::Session(Box::new(agent_message_to_wire(
+                    &message,
+                    self.wall(),
+                ))));
+            }
+            Effect::SendBackfill(batch) => self.send(Upstream::Backfill(batch_to_wire(&batch))),
+            Effect::Apply(change) => {
+                self.load.assigned(&self.sim, self.number, &change);
+                let upserts = change.upserts.into_iter().map(|upsert| upsert.assignment);
+                self.schedule(schedule::Input::Unassign(change.removes));
+                self.schedule(schedule::Input::Assign(upserts.collect()));
+                if let Some(position) = change.position {
+                    self.session(Input::Applied {
+                        position,
+                        rejects: change.rejects,
+                    });
+                }
+            }
+            Effect::Run(run) => self.schedule(schedule::Input::Ask(Ask {
+                nonce: run.nonce,
+                target: match run.what {
+                    What::Monitor(assignment) => Target::Assigned(assignment.monitor),
+                    What::Inline(spec) => Target::Inline(spec),
+                },
+                count: run.count,
+                spacing: run.spacing,
+                delay: run.first_at.since(self.wall()),
+                timeout: Some(run.timeout),
+                answer_only: run.answer,
+            })),
+            Effect::OpenBackfill(_) | Effect::CloseBackfill | Effect::Stop(_) => {}
+        }
+    }
+
+    fn connect(&mut self) {
+        let agent = self.number;
+        let cuts = [Link::Cut, Link::CutToAgent, Link::CutToCoordinator];
+        let is_cut = cuts
+            .into_iter()
+            .any(|how| self.sim.is_active(Kind::Link { agent, how }));
+        let Some(coordinator) = self.sim.coordinator().filter(|_| !is_cut) else {
+            return self.disconnect();
+        };
+        let (up, from_agent) = link::open(&self.sim, agent, Link::CutToCoordinator);
+        let (to_agent, down) = link::open(&self.sim, agent, Link::CutToAgent);
+        coordinator.spawn(session::serve(
+            coordinator.clone(),
+            agent,
+            from_agent,
+            to_agent,
+        ));
+        self.link = Some((up, down));
+        self.session(Input::Connected);
+    }
+
+    fn disconnect(&mut self) {
+        self.link = None;
+        let jitter = self.dice.span(secs(1)).as_secs_f64();
+        let refused = self.sim.record().agents[self.number].revoked_at.is_some();
+        self.session(Input::Disconnected { refused, jitter });
+    }
+
+    fn send(&self, message: Upstream) {
+        if let Some((outbound, _)) = &self.link {
+            outbound.send(message);
+        }
+    }
+
+    fn schedule(&mut self, input: schedule::Input) {
+        let (started, mut effects) = (self.sim.now(), Vec::new());
+        self.scheduler.on(
+            input,
+            Now {
+                wall: self.clock + started,
+                monotonic: started,
+            },
+            &mut effects,
+        );
+        for effect in effects {
+            if let schedule::Effect::Start(run, ticket) = effect {
+                let same_host = self
+                    .underway
+                    .iter()
+                    .filter(|other| other.run.check.kind.host() == run.check.kind.host());
+                self.load.started(&self.sim, &run, same_host.count());
+                let (saw, takes) = self.look(&run);
+                self.underway.push(Underway {
+                    run,
+                    ticket,
+                    started,
+                    ends: started + takes,
+                    saw,
+                });
+            }
+        }
+    }
+
+    /// The truth in this region: what a check that starts now sees, and how long it takes.
+    fn look(&mut self, run: &DueRun) -> (Saw, Duration) {
+        let (sim, here) = (&self.sim, self.region);
+        let target = sim.world.host(sim.world.monitor(run.monitor));
+        let answer = self.dice.span(millis(150));
+        let mut seen = (Saw::Up, answer);
+        for fault in sim.active() {
+            seen = match fault.kind {
+                Kind::Blind { region } if region == here && sim.world.has_references => {
+                    return (Saw::Blind, run.timeout + secs(2));
+                }
+                Kind::Blind { region } if region == here => return (Saw::Down, run.timeout),
+                Kind::Broken { region } if region == here => (Saw::Down, answer),
+                Kind::LostAnswers { region, percent }
+                    if region == here && self.dice.percent(percent) =>
+                {
+                    (Saw::Down, run.timeout)
+                }
+                Kind::Outage {
+                    host,
+                    region,
+                    silent,
+                } if host == target && region.is_none_or(|it| it == here) => {
+                    (Saw::Down, if silent { run.timeout } else { answer })
+                }
+                Kind::Flapping { host, period }
+                    if host == target
+                        && (sim.now() - fault.at).div_duration_f64(period).fract() < 0.5 =>
+                {
+                    (Saw::Down, answer)
+                }
+                _ => continue,
+            };
+        }
+        seen
+    }
+
+    fn finish_checks(&mut self) {
+        let now = self.sim.now();
+        while let Some(place) = self.underway.iter().position(|check| check.ends <= now) {
+            let Underway {
+                run,
+                ticket,
+                started,
+                saw,
+                ..
+            } = self.underway.remove(place);
+            let (agent, monitor) = (self.number, self.sim.world.monitor(run.monitor));
+            self.sim.trace(format_args!(
+                "m{monitor} a{agent} saw {saw:?} at {started:?}"
+            ));
+            self.sim.record().monitors[monitor].checks[agent]
+                .push(Check::new(&run, started, now, saw));
+            self.sim.changed.notify_waiters();
+            self.is_blind |= saw == Saw::Blind;
+            let outcome = match saw {
+                Saw::Up => Outcome::Up,
+                Saw::Blind if !self.sim.has(Defect::ReferencesIgnored) => {
+                    Outcome::Inconclusive(Reason::new(ReasonCode::AgentBlind, ""))
+                }
+                Saw::Down | Saw::Blind => Outcome::Down(Reason::new(ReasonCode::Timeout, "")),
+                Saw::Nothing => Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "")),
+            };
+            self.session(Input::Produced(CheckResult {
+                monitor: run.monitor,
+                agent: AgentId::from_bytes([0; 16]),
+                run: run.run,
+                meaning: run.meaning,
+                started: self.clock + started,
+                took: now - started,
+                lateness: run.lateness,
+                outcome,
+                phases: Phases::default(),
+                observation: None,
+                certificate: None,
+            }));
+            self.schedule(schedule::Input::Finished(ticket));
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! A process of the coordinator: the engine that ships, on stores in memory that outlive it.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::decide::Constants;
+use vigilmon_common::heartbeat::{BODIES_TOTAL_MAX, Heartbeat, HeartbeatDraft, PingToken};
+use vigilmon_common::id::{ChannelId, Epoch, RouteId, TokenId};
+use vigilmon_common::incident::Scope;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Step};
+use vigilmon_common::session::admission::Fences;
+use vigilmon_coordinator::engine::{self, Handle, IntakeStatus, ToAgent};
+use vigilmon_coordinator::metrics::Metrics;
+use vigilmon_coordinator::store::{AgentTokenRecord, Change, RegionRecord, Stores, memory};
+use vigilmon_runtime::supervisor::Supervisor;
+
+use crate::mutants::Mutant;
+use crate::outbox;
+use crate::simulation::{CoordinatorClock, Sim};
+use crate::store::WatchedState;
+use crate::world::{BEGIN, HOOK, JOB_EVERY, JOB_GRACE, MAIL, PAGER, RECEIVERS, World, secs};
+
+pub(crate) struct Coordinator {
+    pub(crate) sim: Arc<Sim>,
+    pub(crate) engine: Handle,
+    pub(crate) state: Arc<WatchedState>,
+    pub(crate) fences: Mutex<Fences>,
+    /// For a mutant: sessions of whose end the engine was not told.
+    pub(crate) unnoticed: Mutex<BTreeMap<usize, mpsc::Receiver<ToAgent>>>,
+    tasks: Supervisor,
+}
+
+impl Coordinator {
+    pub(crate) async fn start(sim: &Arc<Sim>, stores: &Stores) -> Arc<Self> {
+        sim.record().coordinator_starts(sim);
+        let mut constants = Constants {
+            flap_hold: sim.world.flap_hold,
+            ..Constants::default()
+        };
+        if let Some(Mutant::Number(change)) = sim.mutant {
+            change(&mut constants);
+        }
+        let state = Arc::new(WatchedState::new(sim, &stores.state));
+        let (added, rows) = mpsc::unbounded_channel();
+        let options = engine::Options {
+            stores: Stores::new(state.clone(), stores.history.clone()),
+            clock: Arc::new(CoordinatorClock(sim.clone())),
+            notifier: Arc::new(outbox::Mailbox(added)),
+            metrics: Arc::new(Metrics::new()),
+            owners: sim.world.owners,
+            public_url: "https://vigilmon.example.com".to_owned(),
+            probe_addresses: None,
+            intake: IntakeStatus::default(),
+            bodies_max: BODIES_TOTAL_MAX,
+        };
+        let tasks = Supervisor::new(CancellationToken::new());
+        let coordinator = Arc::new(Self {
+            sim: sim.clone(),
+            engine: engine::start_with(options, constants, &tasks)
+                .await
+                .unwrap(),
+            state,
+            fences: Mutex::default(),
+            unnoticed: Mutex::default(),
+            tasks,
+        });
+        coordinator.spawn(outbox::run(coordinator.clone(), rows));
+        *sim.coordinator.lock().unwrap() = Some(coordinator.clone());
+        coordinator
+    }
+
+    /// A task that dies with the process.
+    pub(crate) fn spawn(&self, task: impl Future<Output = Option<()>> + Send + 'static) {
+        let killed = self.state.killed.clone();
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = killed.cancelled() => {}
+                _ = task => {}
+            }
+        });
+    }
+
+    pub(crate) async fn kill(&self) {
+        self.sim.trace(format_args!("the coordinator is killed"));
+        self.sim.coordinator.lock().unwrap().take();
+        self.sim.record().killed_at.push(self.sim.now());
+        self.state.killed.cancel();
+        assert!(self.tasks.shut_down(secs(10)).await);
+    }
+}
+
+pub(crate) fn token(region: usize) -> TokenId {
+    TokenId::from_bytes([region as u8; 16])
+}
+
+pub(crate) fn channel(receiver: usize) -> ChannelId {
+    ChannelId::from_bytes([receiver as u8; 16])
+}
+
+pub(crate) fn receiver(channel: ChannelId) -> usize {
+    channel.as_bytes()[0].into()
+}
+
+/// Stores that hold the world's configuration. Made through the engine, its ids would be random.
+pub(crate) async fn configured_stores(world: &World) -> Stores {
+    let mut changes: Vec<_> = world
+        .monitors
+        .iter()
+        .cloned()
+        .map(Box::new)
+        .map(Change::PutMonitor)
+        .collect();
+    for (number, region) in world.regions.iter().enumerate() {
+        changes.push(Change::PutRegion(RegionRecord {
+            region: region.clone(),
+            display_name: None,
+            created_at: BEGIN,
+        }));
+        changes.push(Change::PutAgentToken(AgentTokenRecord {
+            id: token(number),
+            digest: [number as u8; 32],
+            region: region.clone(),
+            label: String::new(),
+            created_at: BEGIN,
+            expires_at: None,
+            revoked_at: None,
+        }));
+    }
+    for (job, &id) in world.jobs.iter().enumerate() {
+        let draft = HeartbeatDraft {
+            name: Some(format!("job{job}")),
+            every: Some(JOB_EVERY),
+            grace: Some(JOB_GRACE),
+            ..HeartbeatDraft::default()
+        };
+        let spec = draft.check(&Default::default()).unwrap();
+        let token = PingToken {
+            digest: [job as u8; 32],
+            sealed: Vec::new(),
+            until: None,
+        };
+        changes.push(Change::PutHeartbeat(Box::new(Heartbeat::new(
+            id, spec, token, BEGIN,
+        ))));
+    }
+    for (receiver, name) in RECEIVERS.into_iter().enumerate() {
+        changes.push(Change::PutChannel(Box::new(Channel {
+            id: channel(receiver),
+            name: Name::parse(name).unwrap(),
+            kind: ChannelKind::Inbox,
+            fallback: None,
+            disabled: None,
+            created_at: BEGIN,
+            version: 1,
+        })));
+    }
+    changes.push(Change::PutRoute(Box::new(Route {
+        id: RouteId::from_bytes([1; 16]),
+        name: Name::parse("all").unwrap(),
+        severity: Vec::new(),
+        labels: BTreeMap::new(),
+        monitors: Vec::new(),
+        events: Vec::new(),
+        scopes: vec![Scope::Global, Scope::Regional],
+        to: vec![channel(HOOK), channel(MAIL)],
+        then: vec![Step {
+            after: secs(60),
+            to: vec![channel(PAGER)],
+        }],
+        remind: None,
+        created_at: BEGIN,
+        version: 1,
+    })));
+    let stores = memory::stores(Epoch::from_bytes([1; 16]));
+    stores.state.commit(changes).await.unwrap();
+    stores
+}

@@ -1,0 +1,433 @@
+//! The second part of a run: all faults are over, but dead agents stay dead. What is open must end in time; then single
+//! faults must be told in time; at last nothing may be lost.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use vigilmon_common::decide::detection_bound;
+use vigilmon_common::monitor::MonitorSpec;
+use vigilmon_common::time::Time;
+use vigilmon_coordinator::store::ResultQuery;
+
+use crate::dice::Dice;
+use crate::faults::{FOR_EVER, Fault, Kind};
+use crate::oracle::{Record, Saw, required, window};
+use crate::simulation::Sim;
+use crate::world::{JOB_EVERY, JOB_GRACE, secs};
+
+/// A dead session is noticed within 15 s, and its agent keeps its monitors and votes for 60 s.
+const SETTLING: Duration = secs(90);
+const HOUR: Duration = secs(3600);
+
+struct Healing<'a> {
+    sim: &'a Sim,
+    dice: Dice,
+    /// The living agents of each region.
+    agents: Vec<Vec<usize>>,
+    /// Those that are neither paused nor removed.
+    monitors: Vec<(usize, MonitorSpec)>,
+}
+
+pub(crate) async fn run(sim: &Sim) {
+    sleep(SETTLING).await;
+    sim.record().outages_were_told(sim);
+    let mut healing = Healing::new(sim);
+    healing.agents_have_their_monitors();
+    healing.incidents_end().await;
+    healing.outages().await;
+    match healing.dice.below(4) {
+        0 => healing.blind_region().await,
+        1 => healing.stopped_job().await,
+        _ => healing.broken_region().await,
+    }
+    healing
+        .within(
+            HOUR,
+            "every stored message is delivered",
+            "the outbox",
+            |record| record.messages.are_delivered(),
+        )
+        .await;
+    healing.results_are_stored().await;
+}
+
+/// How soon a recovery is known.
+fn recovery_bound(spec: &MonitorSpec) -> Duration {
+    spec.interval
+        + spec.timeout * 2
+        + (spec.timeout + secs(1)) * spec.successes.get().into()
+        + secs(5)
+}
+
+/// The same without extra checks, of which the budgets may have none left.
+fn by_slots(spec: &MonitorSpec) -> Duration {
+    spec.interval * spec.successes.get().into() + spec.timeout
+}
+
+impl<'a> Healing<'a> {
+    fn new(sim: &'a Sim) -> Self {
+        let (world, record) = (&sim.world, sim.record());
+        let lives = |&agent: &usize| {
+            !sim.is_active(Kind::AgentKilled { agent }) && record.agents[agent].revoked_at.is_none()
+        };
+        let active = record
+            .monitors
+            .iter()
+            .enumerate()
+            .filter(|(_, monitor)| monitor.is_active);
+        Self {
+            sim,
+            dice: Dice(!world.seed),
+            agents: (0..world.regions.len())
+                .map(|region| world.agents_in(region).filter(lives).collect())
+                .collect(),
+            monitors: active
+                .map(|(number, monitor)| (number, monitor.spec.clone()))
+                .collect(),
+        }
+    }
+
+    async fn within(
+        &self,
+        bound: Duration,
+        promise: &'static str,
+        about: impl Display,
+        holds: impl Fn(&Record) -> bool,
+    ) {
+        let waiting = async {
+            while !holds(&self.sim.record()) {
+                self.sim.changed.notified().await;
+            }
+        };
+        let in_time = timeout(bound, waiting).await.is_ok();
+        self.sim
+            .require(in_time, promise, format_args!("{about}, within {bound:?}"));
+    }
+
+    fn strike(&self, kind: Kind) {
+        self.sim.trace(format_args!("begins: {kind:?}"));
+        self.sim.faults.lock().unwrap().push(Fault {
+            at: self.sim.now(),
+            until: FOR_EVER,
+            kind,
+        });
+    }
+
+    fn mend(&self) {
+        self.sim.trace(format_args!("mended"));
+        self.sim.faults.lock().unwrap().last_mut().unwrap().until = self.sim.now();
+    }
+
+    /// The regions of a monitor that have a living agent.
+    fn watching(&self, spec: &MonitorSpec) -> Vec<usize> {
+        let mut regions = self.sim.world.regions_of(spec);
+        regions.retain(|&region| !self.agents[region].is_empty());
+        regions
+    }
+
+    fn agents_have_their_monitors(&self) {
+        let (sim, record) = (self.sim, self.sim.record());
+        for (number, monitor) in record.monitors.iter().enumerate() {
+            let spec = &monitor.spec;
+            sim.require(
+                monitor.is_active || monitor.open.is_none(),
+                "pausing and removing leave no incident open",
+                &spec.name,
+            );
+            for (region, agents) in self.agents.iter().enumerate() {
+                let is_wanted = monitor.is_active && self.watching(spec).contains(&region);
+                let wanted = vec![
+                    (spec.meaning(), spec.interval);
+                    if is_wanted { agents.len().min(2) } else { 0 }
+                ];
+                let held = agents
+                    .iter()
+                    .filter_map(|&agent| record.agents[agent].assigned.get(&number));
+                sim.require(
+                    held.map(|it| (it.meaning, it.interval)).eq(wanted),
+                    "agents come to check what is configured",
+                    &spec.name,
+                );
+            }
+        }
+    }
+
+    fn recovery_by_slots(&self) -> Duration {
+        self.monitors
+            .iter()
+            .map(|(_, spec)| by_slots(spec))
+            .max()
+            .unwrap_or_default()
+    }
+
+    async fn incidents_end(&self) {
+        let sim = self.sim;
+        let slowest = self.recovery_by_slots();
+        let settled = sim.now() + slowest;
+        self.regions_are_trusted(slowest + secs(302) * 2).await;
+        let began = sim.now();
+        for (monitor, spec) in &self.monitors {
+            let (watching, needed) = (self.watching(spec), required(spec));
+            let Some(open) = sim.record().monitors[*monitor].open.clone() else {
+                continue;
+            };
+            let mut bound = by_slots(spec) + sim.world.flap_hold;
+            let mut named = open
+                .named
+                .iter()
+                .filter(|region| spec.regions.contains(region));
+            let all_named_live =
+                named.all(|region| watching.contains(&sim.world.region(region.as_str())));
+            if !all_named_live {
+                bound += secs(60) + window(spec).max(secs(600)) + sim.world.flap_hold;
+            }
+            if watching.len() >= needed
+                && (all_named_live || watching.len() > spec.regions.len() - needed)
+            {
+                let left = (began + bound).saturating_sub(sim.now());
+                self.within(
+                    left,
+                    "incidents end after the trouble",
+                    &spec.name,
+                    |record| record.monitors[*monitor].open.is_none(),
+                )
+                .await;
+            }
+        }
+        sim.sleep_until(settled).await;
+    }
+
+    async fn regions_are_trusted(&self, bound: Duration) {
+        self.within(
+            bound,
+            "a region that is well is trusted again",
+            "all regions",
+            |record| {
+                let mut regions = record.regions.iter().zip(&self.agents);
+                regions.all(|(region, agents)| !region.is_told || agents.is_empty())
+            },
+        )
+        .await;
+    }
+
+    /// One or several outages of a monitor that shares its host, and so its budget, with no other.
+    async fn outages(&mut self) {
+        let sim = self.sim;
+        let fit = self.monitors.iter().find(|(monitor, spec)| {
+            let on_its_host = self
+                .monitors
+                .iter()
+                .filter(|(other, _)| sim.world.host(*other) == sim.world.host(*monitor));
+            on_its_host.count() == 1
+                && self.watching(spec).len() >= required(spec)
+                && sim.record().monitors[*monitor].open.is_none()
+        });
+        let Some((monitor, spec)) = fit.cloned() else {
+            return;
+        };
+        let (host, watching, name) = (sim.world.host(monitor), self.watching(&spec), &spec.name);
+        let downtime = || sim.record().monitors[monitor].downtime;
+        let (before, mut truly_down, outages) =
+            (downtime(), Duration::ZERO, self.dice.pick(&[1, 1, 2, 4]));
+        let mut mended = sim.now();
+        for _ in 0..outages {
+            sleep(secs(6) + self.dice.span(spec.interval)).await;
+            if spec.failures.get() <= 3 && self.dice.percent(30) {
+                self.one_failed_check(monitor, &spec, watching[0]).await;
+            }
+            sim.count("outages timed");
+            let began = sim.now();
+            let silent = self.dice.percent(50);
+            self.strike(Kind::Outage {
+                host,
+                region: None,
+                silent,
+            });
+            let bound = detection_bound(&spec, watching.len());
+            self.within(
+                bound,
+                "an outage is told as soon as `monitor show` says",
+                name,
+                |record| record.monitors[monitor].is_down() && record.has_hook_heard(monitor),
+            )
+            .await;
+            sleep(secs(6) + self.dice.span(secs(30))).await;
+            self.mend();
+            mended = sim.now();
+            truly_down += mended - began;
+            self.within(
+                recovery_bound(&spec),
+                "a recovery is known in time",
+                name,
+                |record| !record.monitors[monitor].is_down(),
+            )
+            .await;
+        }
+        let may_flap = sim.record().monitors[monitor].changes.len() >= 3;
+        let hold = if may_flap {
+            sim.world.flap_hold
+        } else {
+            Duration::ZERO
+        };
+        self.within(
+            (mended + recovery_bound(&spec) + hold).saturating_sub(sim.now()),
+            "only flapping holds an end back, and for the hold alone",
+            name,
+            |record| record.monitors[monitor].open.is_none(),
+        )
+        .await;
+        let counted = downtime() - before;
+        let is_near =
+            counted.abs_diff(truly_down) <= (spec.interval + spec.timeout + secs(2)) * outages;
+        sim.require(
+            is_near,
+            "downtime is the time that it was down",
+            format_args!("{name}: {counted:?} for {truly_down:?}"),
+        );
+    }
+
+    /// So that the outage begins while a round runs that found nothing.
+    async fn one_failed_check(&mut self, monitor: usize, spec: &MonitorSpec, region: usize) {
+        let began = self.sim.now();
+        self.strike(Kind::Outage {
+            host: self.sim.world.host(monitor),
+            region: Some(region),
+            silent: false,
+        });
+        self.within(
+            spec.interval + secs(1),
+            "each region checks once an interval",
+            &spec.name,
+            |record| {
+                let mut newest = record.monitors[monitor]
+                    .checks
+                    .iter()
+                    .filter_map(|checks| checks.last());
+                newest.any(|check| check.saw == Saw::Down && check.started >= began)
+            },
+        )
+        .await;
+        self.mend();
+        sleep(secs(2) + self.dice.span(spec.timeout)).await;
+    }
+
+    async fn blind_region(&mut self) {
+        let region = self.dice.below(self.agents.len());
+        let here = self
+            .monitors
+            .iter()
+            .filter(|(_, spec)| self.watching(spec).contains(&region));
+        let Some(noticed) = here.map(|(_, spec)| spec.interval + spec.timeout).max() else {
+            return;
+        };
+        if self.sim.world.has_references {
+            self.strike(Kind::Blind { region });
+            self.within(
+                noticed + secs(70),
+                "a blind region is told",
+                region,
+                |record| record.regions[region].is_told,
+            )
+            .await;
+            self.mend();
+            self.regions_are_trusted(secs(10)).await;
+        }
+    }
+
+    async fn broken_region(&mut self) {
+        let world = &self.sim.world;
+        let region = self.dice.below(self.agents.len());
+        // These fail within one minute, and all regions can refute them.
+        let quick = self.monitors.iter().filter(|(_, spec)| {
+            spec.interval <= secs(30)
+                && spec.failures.get() == 1
+                && self.watching(spec).len() == world.regions.len()
+        });
+        let hosts: BTreeSet<usize> = quick
+            .clone()
+            .map(|(monitor, _)| world.host(*monitor))
+            .collect();
+        if world.regions.len() >= 3
+            && quick.count() >= (self.monitors.len() * 3 / 10 + 1).max(5)
+            && hosts.len() >= 3
+        {
+            self.strike(Kind::Broken { region });
+            self.within(
+                secs(65),
+                "a broken region is quarantined",
+                region,
+                |record| record.regions[region].quarantined_at.is_some(),
+            )
+            .await;
+            // Long enough for regional incidents.
+            let since = self.sim.record().regions[region].quarantined_at;
+            sleep(secs(330)).await;
+            self.mend();
+            sleep(secs(299)).await;
+            let lasts = self.sim.record().regions[region].quarantined_at == since;
+            self.sim.require(
+                lasts,
+                "a quarantine outlasts its cause by five minutes",
+                region,
+            );
+            self.regions_are_trusted(secs(3) + self.recovery_by_slots())
+                .await;
+        }
+    }
+
+    async fn stopped_job(&self) {
+        if !self.sim.world.jobs.is_empty() {
+            self.strike(Kind::JobStops { job: 0 });
+            self.within(
+                JOB_EVERY + JOB_GRACE + secs(3),
+                "a job that stops is told",
+                "job0",
+                |record| record.jobs[0].is_down,
+            )
+            .await;
+            self.mend();
+            self.within(
+                JOB_EVERY + secs(1),
+                "a ping ends the incident of its job",
+                "job0",
+                |record| !record.jobs[0].is_down,
+            )
+            .await;
+        }
+    }
+
+    async fn results_are_stored(&self) {
+        let sim = self.sim;
+        let history = sim.coordinator().unwrap().engine.stores().history.clone();
+        for (monitor, spec) in &self.monitors {
+            let query = ResultQuery {
+                monitor: sim.world.monitors[*monitor].id,
+                region: None,
+                from: Time::EPOCH,
+                to: Time::FAR_FUTURE,
+                limit: usize::MAX,
+            };
+            let stored = history.results(&query).await.unwrap();
+            let keys: BTreeSet<_> = stored
+                .iter()
+                .map(|one| (Some(one.result.agent), one.result.run))
+                .collect();
+            sim.require(
+                keys.len() == stored.len(),
+                "a result is stored once",
+                &spec.name,
+            );
+            let record = sim.record();
+            for (agent, checks) in record.agents.iter().zip(&record.monitors[*monitor].checks) {
+                let mut acknowledged = checks.iter().filter(|check| check.is_acknowledged);
+                sim.require(
+                    acknowledged.all(|check| keys.contains(&(agent.id, check.run))),
+                    "an acknowledged result is never lost",
+                    &spec.name,
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! The simulator: tries to make the engine that ships decide wrongly. See `docs/simulator.md`.
+
+mod agent;
+mod coordinator;
+mod dice;
+mod faults;
+mod healing;
+mod link;
+mod mutants;
+mod oracle;
+mod outbox;
+mod session;
+mod simulation;
+mod store;
+mod trouble;
+mod world;
+
+use std::cell::Cell;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use clap::Parser;
+
+use mutants::{MUTANTS, Mutant};
+use simulation::{Counts, Report};
+use world::World;
+
+const DEFAULT_SEEDS: u64 = 2500;
+/// Seeds that found a mistake in the product.
+const REGRESSIONS: &[u64] = &[
+    23,   // stored messages waited for a clock that was set back
+    50,   // replayed votes ended an incident later
+    94,   // results that waited in a link lost their order
+    141,  // an end in the future misdated the next incident
+    553,  // an idle agent hid that its region was blind
+    644,  // no second look after too few successes
+    730,  // an outage joined a round that had found nothing
+    1168, // replayed votes opened an incident later
+    2352, // an agent that was lost in the future kept its monitors
+    4219, // one replayed success ended an incident
+];
+/// What the default seeds must reach, or the oracles would judge nothing.
+const HOURS_MIN: f64 = 1000.0;
+const SITUATIONS: [&str; 13] = [
+    "back-fills",
+    "blind regions",
+    "escalations",
+    "flapping monitors",
+    "global incidents",
+    "kills at the commit of an incident",
+    "outages timed",
+    "quarantines",
+    "refuted incidents",
+    "regional incidents",
+    "repeated messages",
+    "unobserved ends",
+    "widenings",
+];
+/// So many seeds run twice.
+const REPEATED: usize = 50;
+/// So many failing seeds are reduced and shown.
+const SHOWN: usize = 3;
+
+#[derive(Parser)]
+struct Flags {
+    /// How many seeds run, without the mutants.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seeds: Option<u64>,
+    /// The first of them.
+    #[arg(long)]
+    first_seed: Option<u64>,
+    /// Prints every event of the first seed, with the fewest faults that break it.
+    #[arg(long)]
+    trace: bool,
+}
+
+thread_local!(static SEED: Cell<u64> = const { Cell::new(0) });
+
+fn main() -> ExitCode {
+    // tokio would swallow the panic of a task.
+    std::panic::set_hook(Box::new(|panic| {
+        println!("seed {}: {panic}", SEED.get());
+        std::process::exit(1);
+    }));
+    let flags = Flags::parse();
+    let first = flags.first_seed.unwrap_or(0);
+    let count = flags.seeds.unwrap_or(DEFAULT_SEEDS);
+    let mut seeds: Vec<u64> = (0..count).map(|n| first.wrapping_add(n)).collect();
+    let is_well = if flags.trace {
+        show(first, true)
+    } else if flags.seeds.or(flags.first_seed).is_some() {
+        are_clean(&seeds)
+    } else {
+        seeds.extend(REGRESSIONS.iter().filter(|&&seed| seed >= count));
+        catch_all_mutants(&seeds) & are_clean(&seeds)
+    };
+    if is_well {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
+}
+
+fn run(seed: u64, mutant: Option<Mutant>) -> Report {
+    SEED.set(seed);
+    simulation::run(&World::new(seed), mutant, false)
+}
+
+fn are_clean(seeds: &[u64]) -> bool {
+    if let [seed] = seeds {
+        println!("{}", World::new(*seed));
+    }
+    let (began, cpu_before) = (Instant::now(), cpu_time());
+    let reports = in_parallel(seeds, |&seed| {
+        let report = run(seed, None);
+        if let Some(violation) = &report.violation {
+            println!("seed {seed} breaks: {}", violation.promise);
+        }
+        report
+    });
+    let (took, cpu) = (began.elapsed(), cpu_time() - cpu_before);
+    let (mut hash, mut counts, mut failed) = (DefaultHasher::new(), Counts::new(), Vec::new());
+    for (place, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
+        assert!(
+            place >= REPEATED || run(seed, None).hash == report.hash,
+            "two runs differ"
+        );
+        report.hash.hash(&mut hash);
+        for (situation, count) in &report.counts {
+            *counts.entry(situation).or_default() += count;
+        }
+        failed.extend(report.violation.is_some().then_some(seed));
+    }
+    for &seed in failed.iter().take(SHOWN) {
+        show(seed, false);
+    }
+    for (situation, count) in &counts {
+        println!("{count:9} {situation}");
+    }
+    let simulated: f64 = reports
+        .iter()
+        .map(|report| report.simulated.as_secs_f64())
+        .sum();
+    println!(
+        "{:.1} hours in {took:.1?}: {:.0} simulated seconds per CPU-second",
+        simulated / 3600.0,
+        simulated / cpu.as_secs_f64().max(0.01)
+    );
+    println!(
+        "seeds: {} clean, {} failed; trace hash {:016x}",
+        seeds.len() - failed.len(),
+        failed.len(),
+        hash.finish()
+    );
+    if seeds.len() as u64 >= DEFAULT_SEEDS {
+        assert!(simulated / 3600.0 >= HOURS_MIN, "too few hours");
+        assert!(
+            counts.into_keys().eq(SITUATIONS),
+            "a situation was never reached"
+        );
+    }
+    failed.is_empty()
+}
+
+/// Prints a world without the faults that its failure does not need; whether it is clean.
+fn show(seed: u64, with_trace: bool) -> bool {
+    let mut world = World::new(seed);
+    let promise = run(seed, None).violation.map(|it| it.promise);
+    let mut may_shrink = promise.is_some();
+    while std::mem::take(&mut may_shrink) {
+        for place in (0..world.faults.len()).rev() {
+            let fault = world.faults.remove(place);
+            if simulation::run(&world, None, false)
+                .violation
+                .map(|it| it.promise)
+                == promise
+            {
+                may_shrink = true;
+            } else {
+                world.faults.insert(place, fault);
+            }
+        }
+    }
+    print!("\n{world}");
+    if let Some(broken) = simulation::run(&world, None, with_trace).violation {
+        println!(
+            "{:11.3} BROKEN: {} ({})",
+            broken.at.as_secs_f64(),
+            broken.promise,
+            broken.about
+        );
+        println!("  every event: tests/run sim --first-seed {seed} --trace\n");
+    } else {
+        println!("seed {seed} is clean");
+    }
+    promise.is_none()
+}
+
+fn catch_all_mutants(seeds: &[u64]) -> bool {
+    let caught = in_parallel(MUTANTS, |&(_, mutant, promise)| {
+        seeds.iter().find_map(|&seed| {
+            let violation = run(seed, Some(mutant))
+                .violation
+                .filter(|it| it.promise.contains(promise))?;
+            run(seed, None)
+                .violation
+                .is_none()
+                .then_some((seed, violation))
+        })
+    });
+    for ((name, ..), caught) in MUTANTS.iter().zip(&caught) {
+        match caught {
+            Some((seed, violation)) => {
+                println!("mutant: {name}\n  seed {seed}: {}", violation.promise)
+            }
+            None => println!("mutant: {name}\n  SURVIVES"),
+        }
+    }
+    let count = caught.iter().flatten().count();
+    println!("mutants: {count} of {} caught\n", MUTANTS.len());
+    count == MUTANTS.len()
+}
+
+/// On all processors; the results are in the order of the items.
+fn in_parallel<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let results: Vec<_> = items.iter().map(|_| std::sync::OnceLock::new()).collect();
+    let next = AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                while let place = next.fetch_add(1, Ordering::Relaxed)
+                    && place < items.len()
+                {
+                    results[place].get_or_init(|| work(&items[place]));
+                }
+            });
+        }
+    });
+    results
+        .into_iter()
+        .filter_map(|result| result.into_inner())
+        .collect()
+}
+
+/// Of this process, which Linux counts in hundredths of a second.
+fn cpu_time() -> Duration {
+    let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
+    let ticks = stat
+        .split(' ')
+        .skip(13)
+        .take(2)
+        .map(|ticks| ticks.parse::<u64>().unwrap());
+    Duration::from_millis(ticks.sum::<u64>() * 10)
+}

@@ -1,0 +1,443 @@
+//! Promises about incidents, held against each commit of one.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use vigilmon_common::incident::TransitionKind::{
+    Acknowledged, Flapping, Narrowed, Opened, Resolved, Widened,
+};
+use vigilmon_common::incident::{Incident, Resolution, Scope, Standing, Subject, Transition};
+use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::uptime::outages;
+use vigilmon_coordinator::store::Change;
+
+use super::{LAG, Record, required};
+use crate::coordinator::channel;
+use crate::faults::Kind;
+use crate::simulation::Sim;
+use crate::world::{HOOK, secs};
+
+const HOUR: Duration = secs(3600);
+
+impl Record {
+    pub(super) fn incident_committed(&mut self, sim: &Sim, incident: &Incident, commit: &[Change]) {
+        let before = self.incidents.insert(incident.id, incident.clone());
+        let before = before.as_ref().map_or(&[][..], |it| &it.transitions);
+        let Some(news) = incident.transitions.strip_prefix(before) else {
+            return sim.require(false, "what is stored of an incident stays", incident.id);
+        };
+        check_form(sim, incident);
+        for transition in news {
+            self.messages.transition(incident.id, transition.kind);
+            let key = (
+                &RowSubject::Incident(incident.id),
+                transition.seq,
+                channel(HOOK),
+            );
+            let has_row = commit.iter().any(|change| matches!(change, Change::PutRow(row) if (&row.subject, row.seq, row.channel) == key));
+            let is_untold = incident.scope == Scope::System
+                && (transition.kind == Acknowledged
+                    || incident.reason.code == ReasonCode::ChannelFailing);
+            sim.require(
+                has_row || is_untold,
+                "a transition and its messages are one commit",
+                incident.id,
+            );
+        }
+        match &incident.subject {
+            Subject::Monitor(facts) if facts.is_heartbeat() => {
+                sim.trace(format_args!("{} {}", facts.name, incident.status));
+                let job = &mut self.jobs[sim
+                    .world
+                    .jobs
+                    .iter()
+                    .position(|id| *id == facts.id)
+                    .unwrap()];
+                // A miss is told late where the coordinator was away.
+                let since = self
+                    .killed_at
+                    .first()
+                    .copied()
+                    .unwrap_or(sim.now())
+                    .saturating_sub(secs(90));
+                sim.require(
+                    job.is_down || self.ages_unknown || job.skipped_at >= Some(since),
+                    "a job that pings raises no alarm",
+                    &facts.name,
+                );
+                job.is_down = incident.is_open();
+                job.skipped_at = job.skipped_at.filter(|_| job.is_down);
+            }
+            Subject::Monitor(facts) => {
+                self.of_monitor(sim, sim.world.monitor(facts.id), incident, news)
+            }
+            Subject::System(facts) => {
+                sim.trace(format_args!("{}: {}", incident.status, facts.summary));
+                if incident.reason.code == ReasonCode::RegionQuarantined {
+                    self.of_region(sim, sim.world.region(&facts.about), incident);
+                }
+            }
+        }
+    }
+
+    fn of_monitor(&mut self, sim: &Sim, number: usize, incident: &Incident, news: &[Transition]) {
+        let (now, name) = (sim.now(), &sim.world.monitors[number].spec.name);
+        let monitor = &self.monitors[number];
+        sim.require(
+            monitor
+                .open
+                .as_ref()
+                .is_none_or(|open| open.id == incident.id),
+            "a monitor has one open incident at most",
+            name,
+        );
+        sim.require(
+            incident.started_at >= monitor.last_end || self.clock_set_at.is_some(),
+            "incidents do not overlap",
+            name,
+        );
+        for transition in news {
+            sim.trace(format_args!(
+                "{name} {} {} {:?} {:?} {}",
+                transition.kind, transition.scope, incident.resolution, incident.named, incident.id
+            ));
+            self.check_decision(sim, number, incident, transition);
+            self.check_flapping(sim, number, incident, transition);
+            let monitor = &mut self.monitors[number];
+            monitor
+                .changes
+                .extend(transition.kind.sets_scope().then_some(now));
+            if transition.kind == Opened {
+                monitor.opened_at = now;
+            }
+        }
+        let (monitor, outages) = (&mut self.monitors[number], outages(incident));
+        if monitor.is_down() != outages.iter().any(|outage| outage.to.is_none()) {
+            monitor.turns.push(now);
+            sim.trace(format_args!("{name} counts as down: {}", monitor.is_down()));
+            if monitor.is_down() && monitor.changes.last() != Some(&now) {
+                monitor.changes.push(now);
+            }
+        }
+        monitor.open = incident.is_open().then(|| incident.clone());
+        if let Some(end) = incident.ended_at {
+            monitor.last_end = end;
+            monitor.downtime += outages
+                .iter()
+                .map(|outage| outage.to.unwrap().since(outage.from))
+                .sum::<Duration>();
+        }
+    }
+
+    fn check_decision(
+        &self,
+        sim: &Sim,
+        number: usize,
+        incident: &Incident,
+        transition: &Transition,
+    ) {
+        let (now, monitor, votes) = (sim.now(), &self.monitors[number], self.votes(sim, number));
+        // During the commit of an edit, either version may hold.
+        if now < monitor.edited_at + LAG {
+            return;
+        }
+        let (spec, needed) = (&monitor.spec, required(&monitor.spec));
+        let require = |holds, promise| sim.require(holds, promise, &spec.name);
+        let named = incident
+            .named
+            .iter()
+            .filter(|region| spec.regions.contains(region));
+        let mut named = named.map(|region| sim.world.region(region.as_str()));
+        match (transition.kind, incident.resolution) {
+            (Opened | Widened, _) if transition.scope == Scope::Global => {
+                sim.count(if transition.kind == Opened {
+                    "global incidents"
+                } else {
+                    "widenings"
+                });
+                require(
+                    votes.confirmed_down() >= needed,
+                    "a global incident needs a quorum of confirmed, fresh, live Down votes",
+                );
+                let shown = transition
+                    .evidence
+                    .iter()
+                    .flat_map(|evidence| &evidence.regions);
+                require(
+                    shown
+                        .filter(|it| it.standing == Standing::Failing && it.confirmed)
+                        .count()
+                        >= needed,
+                    "an incident stores the votes that prove it",
+                );
+            }
+            (Opened, _) => {
+                sim.count("regional incidents");
+                let lasts = |region| {
+                    votes
+                        .down_votes(region)
+                        .iter()
+                        .any(|vote| self.ages_unknown || vote.lasts >= spec.regional_after)
+                };
+                let is_due = named.any(|region| lasts(region) && !votes.is_quarantined(region));
+                require(
+                    is_due && needed > 1 && !spec.regional_after.is_zero(),
+                    "a regional incident needs a trusted region that has failed for long",
+                );
+                require(
+                    votes.heard() >= needed,
+                    "nothing opens while too few regions are heard",
+                );
+            }
+            (Narrowed, _) | (Resolved, Some(Resolution::Refuted)) => {
+                sim.count("refuted incidents");
+                require(
+                    votes.up() > spec.regions.len() - needed && votes.heard() >= needed,
+                    "only live Up votes refute",
+                );
+                require(
+                    monitor
+                        .changes
+                        .last()
+                        .is_some_and(|&at| now >= at + secs(60)),
+                    "an incident is global for a minute before it narrows",
+                );
+                require(
+                    !named.all(|region| votes.has_surely_recovered(region))
+                        || transition.kind == Resolved,
+                    "a region that has recovered is not waited for",
+                );
+            }
+            (Resolved, Some(Resolution::Recovered)) => {
+                require(
+                    votes.up() >= needed,
+                    "a recovery needs a quorum of live Up votes",
+                );
+                require(
+                    named.all(|region| votes.was_seen_up(region)),
+                    "a recovery was seen in every named region",
+                );
+            }
+            (Resolved, Some(Resolution::Unobserved)) => {
+                sim.count("unobserved ends");
+                let is_silent = |region| {
+                    !votes.has_surely_recovered(region)
+                        && votes
+                            .last_voted_down(region)
+                            .is_none_or(|at| now >= at + secs(600))
+                };
+                require(
+                    votes.up() >= needed && named.any(is_silent),
+                    "a region is given up after ten minutes of silence only",
+                );
+            }
+            _ => {}
+        }
+    }
+
+    fn check_flapping(
+        &mut self,
+        sim: &Sim,
+        number: usize,
+        incident: &Incident,
+        transition: &Transition,
+    ) {
+        use Resolution::{Paused, Reassigned, Recovered, Removed};
+        let (now, hold) = (sim.now(), sim.world.flap_hold);
+        let require = |holds, promise| {
+            sim.require(
+                holds || self.ages_unknown,
+                promise,
+                &sim.world.monitors[number].spec.name,
+            )
+        };
+        let monitor = &self.monitors[number];
+        if matches!(incident.resolution, Some(Paused | Removed | Reassigned)) {
+            self.monitors[number].told_at.clear();
+            return;
+        }
+        if let ([.., first, _, last], Resolved | Narrowed) = (&monitor.changes[..], transition.kind)
+            && now < *first + HOUR
+        {
+            let votes = self.votes(sim, number);
+            let down = sim
+                .world
+                .regions_of(&monitor.spec)
+                .into_iter()
+                .filter_map(|region| votes.last_voted_down(region));
+            let since = down
+                .filter(|_| incident.resolution == Some(Recovered))
+                .fold(*last, Duration::max);
+            require(
+                now >= since + hold,
+                "the end of a flapping incident waits for the hold",
+            );
+        }
+        let monitor = &mut self.monitors[number];
+        if transition.kind == Flapping {
+            sim.count("flapping monitors");
+            require(
+                monitor
+                    .flapping_told_at
+                    .replace(now)
+                    .is_none_or(|at| now >= at + HOUR),
+                "flapping is told once an hour at most",
+            );
+        }
+        monitor.told_at.retain(|&at| now < at + HOUR);
+        monitor
+            .told_at
+            .extend(transition.by.is_none().then_some(now));
+        require(
+            monitor.told_at.len() <= 12 || hold < secs(1200),
+            "a monitor causes 12 messages an hour at most",
+        );
+    }
+
+    fn of_region(&mut self, sim: &Sim, region: usize, incident: &Incident) {
+        let (now, world, was) = (sim.now(), &sim.world, &self.regions[region]);
+        let is_quarantined = incident.is_open() && !incident.named.is_empty();
+        let active = || (0..self.monitors.len()).filter(|&number| self.monitors[number].is_active);
+        let regions: BTreeSet<_> = active()
+            .flat_map(|number| world.regions_of(&self.monitors[number].spec))
+            .collect();
+        let others = self
+            .regions
+            .iter()
+            .enumerate()
+            .filter(|(other, it)| *other != region && it.quarantined_at.is_some());
+        let has_room = others.count() < regions.len() / 3 && regions.contains(&region);
+        match was.quarantined_at {
+            None if is_quarantined => {
+                sim.count("quarantines");
+                let here = || {
+                    active().filter(|&number| {
+                        self.monitors[number]
+                            .spec
+                            .regions
+                            .contains(&world.regions[region])
+                    })
+                };
+                let failing: Vec<_> = here()
+                    .filter(|&number| self.votes(sim, number).fails_alone(region))
+                    .collect();
+                let hosts: BTreeSet<_> = failing.iter().map(|&number| world.host(number)).collect();
+                let are_many = failing.len() >= 5
+                    && hosts.len() >= 3
+                    && failing.len() * 10 > here().count() * 3;
+                sim.require(
+                    are_many,
+                    "a quarantine needs 30 % of the monitors, 5 on 3 hosts, that others see up",
+                    region,
+                );
+                sim.require(
+                    has_room,
+                    "a third of the regions is quarantined at most",
+                    region,
+                );
+            }
+            Some(since) if !is_quarantined => sim.require(
+                now >= since + secs(300) || !has_room,
+                "a quarantine lasts five minutes at least",
+                region,
+            ),
+            None if !was.is_told => {
+                sim.count("blind regions");
+                // The last pulse may be 15 s old.
+                let faults = sim.faults.lock().unwrap();
+                let was_blind = |at| {
+                    faults.iter().any(|it| {
+                        it.kind == Kind::Blind { region } && it.at <= at && at < it.until + secs(30)
+                    })
+                };
+                sim.require(
+                    was_blind(now) && was_blind(now.saturating_sub(secs(60))),
+                    "a region is called blind after a minute of it only",
+                    region,
+                );
+            }
+            _ => {}
+        }
+        self.regions[region] = super::RegionRecord {
+            is_told: incident.is_open(),
+            quarantined_at: is_quarantined.then(|| was.quarantined_at.unwrap_or(now)),
+            was_quarantined: was.was_quarantined || is_quarantined,
+        };
+    }
+
+    /// Also during the trouble an outage is told, by the slots at least, where the coordinator ran and enough regions had
+    /// nothing wrong with their agents. Clock steps excuse nothing.
+    pub(crate) fn outages_were_told(&self, sim: &Sim) {
+        let world = &sim.world;
+        for (number, monitor) in self
+            .monitors
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.is_active)
+        {
+            let spec = &monitor.spec;
+            for outage in &world.faults {
+                let due = outage.at
+                    + spec.interval * (u32::from(spec.failures.get()) + 1)
+                    + (spec.timeout + secs(4)) * (u32::from(spec.failures.get()) + 1);
+                let touches =
+                    |from: Duration, until: Duration| from < due && outage.at < until + secs(20);
+                let is_sound = |&region: &usize| {
+                    let disturbs = |fault: &crate::faults::Fault| match fault.kind {
+                        Kind::AgentRevoked { agent } => world.agents[agent] == region,
+                        Kind::Link { agent, .. }
+                        | Kind::AgentKilled { agent }
+                        | Kind::AgentFrozen { agent } => {
+                            world.agents[agent] == region && touches(fault.at, fault.until)
+                        }
+                        kind => kind == Kind::Blind { region } && touches(fault.at, fault.until),
+                    };
+                    !self.regions[region].was_quarantined && !world.faults.iter().any(disturbs)
+                };
+                if matches!(outage.kind, Kind::Outage { host, region: None, .. } if host == world.host(number))
+                    && due < outage.until
+                    && monitor.edited_at < outage.at
+                    && !self
+                        .killed_at
+                        .iter()
+                        .zip(&self.started_at)
+                        .any(|(&from, &until)| touches(from, until))
+                    && world.regions_of(spec).into_iter().filter(is_sound).count() >= required(spec)
+                {
+                    let was_down = monitor.turns.iter().filter(|&&at| at <= due).count() % 2 == 1;
+                    sim.require(
+                        was_down,
+                        "an outage is told during the trouble too",
+                        format_args!("{} by {due:?}", spec.name),
+                    );
+                }
+            }
+        }
+    }
+}
+
+fn check_form(sim: &Sim, incident: &Incident) {
+    let follows = |pair: &[Transition]| {
+        let scopes = (pair[0].scope, pair[1].scope);
+        let is_allowed = match pair[1].kind {
+            Opened => false,
+            Widened => scopes == (Scope::Regional, Scope::Global),
+            Narrowed => scopes == (Scope::Global, Scope::Regional),
+            _ => scopes.0 == scopes.1,
+        };
+        is_allowed && pair[0].kind != Resolved && pair[1].seq == pair[0].seq + 1
+    };
+    let transitions = &incident.transitions;
+    sim.require(
+        transitions[0].kind == Opened && transitions.windows(2).all(follows),
+        "transitions follow the state graph",
+        incident.id,
+    );
+    let mut later = incident.ended_at.into_iter().chain([incident.decided_at]);
+    sim.require(
+        later.all(|at| at >= incident.started_at),
+        "an incident starts before it is decided or ends",
+        incident.id,
+    );
+}

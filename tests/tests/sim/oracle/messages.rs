@@ -1,0 +1,145 @@
+//! Promises about messages, held against each attempt to send one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::TransitionKind;
+use vigilmon_common::notify::row::{Purpose, Row, RowState, RowSubject};
+
+use crate::coordinator::receiver;
+use crate::faults::Receiver;
+use crate::outbox::RETRY_AFTER;
+use crate::simulation::Sim;
+use crate::world::{HOOK, RECEIVERS, secs};
+
+#[derive(Default)]
+pub(crate) struct Messages {
+    /// By the number of their row.
+    stored: BTreeMap<u64, Message>,
+    keys: BTreeSet<String>,
+    acknowledged: BTreeSet<IncidentId>,
+    /// When each receiver last answered with `Retry-After`.
+    limited_at: BTreeMap<usize, Duration>,
+}
+
+struct Message {
+    row: Row,
+    received_at: Option<Duration>,
+    /// Its sender cannot know that it arrived.
+    may_come_again: bool,
+}
+
+impl Messages {
+    pub(crate) fn are_delivered(&self) -> bool {
+        self.stored
+            .values()
+            .all(|message| message.received_at.is_some())
+    }
+
+    pub(super) fn has_hook_heard(&self, incident: IncidentId) -> bool {
+        let mut waiting = self.stored.values().filter(|it| it.received_at.is_none());
+        !waiting.any(|it| {
+            receiver(it.row.channel) == HOOK && it.row.subject == RowSubject::Incident(incident)
+        })
+    }
+
+    pub(super) fn transition(&mut self, incident: IncidentId, kind: TransitionKind) {
+        if kind == TransitionKind::Acknowledged {
+            self.acknowledged.insert(incident);
+        } else if kind == TransitionKind::Widened {
+            self.acknowledged.remove(&incident);
+        }
+    }
+
+    pub(super) fn stored(&mut self, sim: &Sim, row: &Row) {
+        if row.is_waiting() || row.state != RowState::Pending || self.stored.contains_key(&row.id) {
+            return;
+        }
+        sim.require(
+            self.keys.insert(row.key.clone()),
+            "two messages never share a key",
+            &row.key,
+        );
+        if let (Purpose::Step, RowSubject::Incident(incident)) = (row.purpose, &row.subject) {
+            sim.count("escalations");
+            sim.require(
+                !self.acknowledged.contains(incident),
+                "nothing escalates after an acknowledgement",
+                incident,
+            );
+        }
+        self.stored.insert(
+            row.id,
+            Message {
+                row: row.clone(),
+                received_at: None,
+                may_come_again: false,
+            },
+        );
+    }
+
+    pub(super) fn restarted(&mut self, killed_at: Duration) {
+        self.limited_at.clear();
+        for message in self.stored.values_mut() {
+            message.may_come_again |= message
+                .received_at
+                .is_some_and(|at| killed_at < at + secs(1));
+        }
+    }
+
+    pub(crate) fn attempted(&mut self, sim: &Sim, rows: &[Row], fault: Option<Receiver>) {
+        let (now, to) = (sim.now(), receiver(rows[0].channel));
+        // Its answer takes up to a second.
+        let is_early = self
+            .limited_at
+            .get(&to)
+            .is_some_and(|&at| at + secs(1) < now && now < at + RETRY_AFTER);
+        sim.require(!is_early, "Retry-After is respected", RECEIVERS[to]);
+        if fault == Some(Receiver::LimitsRate) {
+            self.limited_at.insert(to, now);
+        }
+        for row in rows {
+            sim.trace(format_args!(
+                "{} is sent {} {} {fault:?}",
+                RECEIVERS[to], row.event, row.key
+            ));
+            if matches!(fault, None | Some(Receiver::TakesAndDies)) {
+                self.received(sim, row, fault.is_some());
+            }
+        }
+    }
+
+    fn received(&mut self, sim: &Sim, row: &Row, is_answer_lost: bool) {
+        let require = |holds, promise| sim.require(holds, promise, &row.key);
+        let Some(message) = self.stored.get_mut(&row.id) else {
+            return require(false, "no message is sent that was not stored");
+        };
+        require(
+            (&row.key, &row.body) == (&message.row.key, &message.row.body),
+            "all attempts carry the same key and body",
+        );
+        if message.received_at.replace(sim.now()).is_some() {
+            sim.count("repeated messages");
+            require(
+                message.may_come_again,
+                "a message is repeated only after a crash or a lost answer",
+            );
+        }
+        message.may_come_again = is_answer_lost;
+        let subject = message.row.subject.clone();
+        let mut line = self
+            .stored
+            .values()
+            .filter(|other| other.row.subject == subject && other.row.channel == row.channel);
+        require(
+            line.clone()
+                .all(|other| other.row.seq >= row.seq || other.received_at.is_some()),
+            "messages of an incident come in order",
+        );
+        require(
+            line.any(|other| other.row.event.ends_with(".opened") && other.received_at.is_some()),
+            "the first message of an incident is its opening",
+        );
+    }
+}

@@ -1,0 +1,183 @@
+//! The world's own record of what was checked, carried, stored and received, and the promises that are held against it
+//! at each event.
+//!
+//! Of the engine only what leaves it is read: commits and messages. Its numbers are repeated here on purpose.
+
+mod agents;
+mod incidents;
+mod messages;
+mod votes;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use vigilmon_common::id::{AgentId, IncidentId, SessionId};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::monitor::MonitorSpec;
+use vigilmon_common::schedule::Assignment;
+use vigilmon_common::time::Time;
+use vigilmon_coordinator::store::Change;
+
+use crate::simulation::Sim;
+use crate::world::{World, describe, millis, secs};
+
+pub(crate) use agents::Load;
+pub(crate) use votes::{Check, Saw, required, window};
+
+/// How long news may wait inside the engine, behind commits.
+const LAG: Duration = millis(100);
+
+#[derive(Default)]
+pub(crate) struct Record {
+    pub(crate) monitors: Vec<MonitorRecord>,
+    pub(crate) agents: Vec<AgentRecord>,
+    pub(crate) regions: Vec<RegionRecord>,
+    pub(crate) jobs: Vec<JobRecord>,
+    pub(crate) messages: messages::Messages,
+    pub(crate) clock_set_at: Option<Duration>,
+    pub(crate) killed_at: Vec<Duration>,
+    started_at: Vec<Duration>,
+    /// The clock was set while no coordinator ran, or before the last one had stored all anew: how old stored things are,
+    /// nobody can know.
+    ages_unknown: bool,
+    incidents: BTreeMap<IncidentId, Incident>,
+}
+
+pub(crate) struct MonitorRecord {
+    pub(crate) spec: MonitorSpec,
+    pub(crate) is_active: bool,
+    edited_at: Duration,
+    /// Of each agent, in the order in which they ended.
+    pub(crate) checks: Vec<Vec<Check>>,
+    pub(crate) open: Option<Incident>,
+    opened_at: Duration,
+    last_end: Time,
+    /// When it went down or changed its scope.
+    pub(crate) changes: Vec<Duration>,
+    /// When it was stored as down, and as not down again, in turn.
+    turns: Vec<Duration>,
+    /// Of the incidents that have ended.
+    pub(crate) downtime: Duration,
+    flapping_told_at: Option<Duration>,
+    /// When messages were made that no operator caused.
+    told_at: Vec<Duration>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct AgentRecord {
+    pub(crate) id: Option<AgentId>,
+    pub(crate) assigned: BTreeMap<usize, Assignment>,
+    pub(crate) revoked_at: Option<Duration>,
+    session: Option<SessionId>,
+    connected_at: Duration,
+    pub(crate) lost_at: Option<Duration>,
+    /// For each host, when the budget of re-checks is full again.
+    budget_full_at: BTreeMap<usize, Duration>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct RegionRecord {
+    /// As blind or quarantined.
+    pub(crate) is_told: bool,
+    pub(crate) quarantined_at: Option<Duration>,
+    was_quarantined: bool,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct JobRecord {
+    pub(crate) skipped_at: Option<Duration>,
+    pub(crate) is_down: bool,
+}
+
+impl MonitorRecord {
+    pub(crate) fn is_down(&self) -> bool {
+        self.turns.len() % 2 == 1
+    }
+}
+
+impl Record {
+    pub(crate) fn new(world: &World) -> Self {
+        let monitors = world.monitors.iter().map(|monitor| MonitorRecord {
+            spec: monitor.spec.clone(),
+            is_active: true,
+            edited_at: Duration::ZERO,
+            checks: vec![Vec::new(); world.agents.len()],
+            open: None,
+            opened_at: Duration::ZERO,
+            last_end: Time::EPOCH,
+            changes: Vec::new(),
+            turns: Vec::new(),
+            downtime: Duration::ZERO,
+            flapping_told_at: None,
+            told_at: Vec::new(),
+        });
+        Self {
+            monitors: monitors.collect(),
+            agents: vec![AgentRecord::default(); world.agents.len()],
+            regions: vec![RegionRecord::default(); world.regions.len()],
+            jobs: vec![JobRecord::default(); world.jobs.len()],
+            ..Self::default()
+        }
+    }
+
+    /// Whether the webhook has all messages about a monitor's open incident.
+    pub(crate) fn has_hook_heard(&self, monitor: usize) -> bool {
+        let open = self.monitors[monitor].open.as_ref();
+        open.is_some_and(|open| self.messages.has_hook_heard(open.id))
+    }
+
+    pub(crate) fn coordinator_starts(&mut self, sim: &Sim) {
+        sim.trace(format_args!("the coordinator starts"));
+        if let Some(&killed_at) = self.killed_at.last() {
+            self.started_at.push(sim.now());
+            self.ages_unknown |= self
+                .clock_set_at
+                .is_some_and(|at| killed_at < at + secs(62));
+            self.messages.restarted(killed_at);
+        }
+        for agent in &mut self.agents {
+            agent.session = None;
+            agent.connected_at = sim.now();
+            agent.lost_at = Some(sim.now());
+            agent.budget_full_at.clear();
+        }
+    }
+
+    pub(crate) fn committed(&mut self, sim: &Sim, changes: &[Change]) {
+        // One commit may end an incident and open the next.
+        let mut in_order: Vec<&Change> = changes.iter().collect();
+        in_order.sort_by_key(|change| match change {
+            Change::PutIncident(incident) => Some((
+                !self.incidents.contains_key(&incident.id),
+                incident.is_open(),
+                incident.started_at,
+            )),
+            _ => None,
+        });
+        for change in in_order {
+            match change {
+                Change::PutMonitor(saved) => {
+                    sim.trace(format_args!(
+                        "{}, paused {}",
+                        describe(&saved.spec),
+                        saved.paused
+                    ));
+                    let monitor = &mut self.monitors[sim.world.monitor(saved.id)];
+                    monitor.spec = saved.spec.clone();
+                    monitor.is_active = !saved.paused;
+                    monitor.edited_at = sim.now();
+                }
+                Change::RemoveMonitor(id) => {
+                    self.monitors[sim.world.monitor(*id)].is_active = false
+                }
+                Change::PutAgent(agent) if agent.revoked_at.is_some() => {
+                    let number: usize = agent.name.as_str()[1..].parse().unwrap();
+                    self.agents[number].revoked_at.get_or_insert(sim.now());
+                }
+                Change::PutIncident(incident) => self.incident_committed(sim, incident, changes),
+                Change::PutRow(row) => self.messages.stored(sim, row),
+                _ => {}
+            }
+        }
+    }
+}

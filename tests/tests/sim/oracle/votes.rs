@@ -1,0 +1,410 @@
+//! What agents really saw and what of it reached the engine; and from that, which votes the engine *may* hold. Where the
+//! record leaves it open, the doubt is for the engine.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use vigilmon_common::monitor::{Meaning, MonitorSpec};
+use vigilmon_common::quorum::Policy;
+use vigilmon_common::result::{CheckResult, Run};
+use vigilmon_common::schedule::DueRun;
+
+use super::{LAG, MonitorRecord, Record};
+use crate::simulation::Sim;
+use crate::world::secs;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Saw {
+    Up,
+    Down,
+    Blind,
+    Nothing,
+}
+
+#[derive(Clone)]
+pub(crate) struct Check {
+    pub(crate) run: Run,
+    pub(crate) saw: Saw,
+    meaning: Meaning,
+    pub(crate) started: Duration,
+    ended: Duration,
+    /// The latest start that the coordinator may take it to have, after a delay that it cannot see.
+    dated: Duration,
+    /// When the engine got it as a live result.
+    handed_at: Option<Duration>,
+    is_summarised: bool,
+    /// It was decided on, and no newer one had overtaken it.
+    is_counted: bool,
+    pub(crate) is_acknowledged: bool,
+}
+
+impl Check {
+    pub(crate) fn new(run: &DueRun, started: Duration, ended: Duration, saw: Saw) -> Self {
+        Self {
+            run: run.run,
+            saw,
+            meaning: run.meaning,
+            started,
+            ended,
+            dated: started,
+            handed_at: None,
+            is_summarised: false,
+            is_counted: false,
+            is_acknowledged: false,
+        }
+    }
+}
+
+pub(crate) fn required(spec: &MonitorSpec) -> usize {
+    match spec.quorum {
+        Policy::Majority => spec.regions.len() / 2 + 1,
+        Policy::Any => 1,
+        Policy::All => spec.regions.len(),
+        Policy::AtLeast(regions) => regions.get().into(),
+    }
+}
+
+/// How long a result makes a vote.
+pub(crate) fn window(spec: &MonitorSpec) -> Duration {
+    spec.interval * 2 + spec.timeout + secs(10)
+}
+
+/// A monitor, and the number of a check among those of its agent.
+type Place = (usize, usize);
+
+impl Record {
+    fn place(&self, sim: &Sim, agent: usize, result: &CheckResult) -> Place {
+        let monitor = sim.world.monitor(result.monitor);
+        let mut checks = self.monitors[monitor].checks[agent].iter();
+        let place =
+            checks.rposition(|check| (check.run, check.meaning) == (result.run, result.meaning));
+        (monitor, place.expect("this agent made the check"))
+    }
+
+    pub(crate) fn handed_over(
+        &mut self,
+        sim: &Sim,
+        agent: usize,
+        results: &[CheckResult],
+        hidden_delay: Duration,
+    ) -> Vec<Place> {
+        let places: Vec<_> = results
+            .iter()
+            .map(|result| self.place(sim, agent, result))
+            .collect();
+        for &(monitor, place) in &places {
+            let monitor = &mut self.monitors[monitor];
+            let is_assigned = monitor
+                .spec
+                .regions
+                .contains(&sim.world.regions[sim.world.agents[agent]]);
+            sim.require(
+                is_assigned || sim.now() < monitor.edited_at + LAG,
+                "results are taken from assigned regions only",
+                agent,
+            );
+            let check = &mut monitor.checks[agent][place];
+            check.handed_at = Some(sim.now());
+            check.dated = check.dated.max(check.started + hidden_delay);
+        }
+        places
+    }
+
+    pub(crate) fn decided(&mut self, agent: usize, places: &[Place]) {
+        for &(monitor, place) in places {
+            let (check, before) = self.monitors[monitor].checks[agent][..=place]
+                .split_last_mut()
+                .unwrap();
+            let mut recent = before
+                .iter()
+                .rev()
+                .take_while(|other| other.ended + secs(20) > check.started);
+            check.is_counted = recent.all(|other| other.dated < check.started);
+            check.is_acknowledged = true;
+        }
+    }
+
+    pub(crate) fn summarised(&mut self, agent: usize, sent: Duration, hidden_delay: Duration) {
+        let checks = self
+            .monitors
+            .iter_mut()
+            .flat_map(|monitor| &mut monitor.checks[agent]);
+        for check in checks.filter(|check| check.ended <= sent) {
+            check.is_summarised = true;
+            check.dated = check.dated.max(check.started + hidden_delay);
+        }
+    }
+
+    pub(crate) fn back_filled(&mut self, sim: &Sim, agent: usize, results: &[CheckResult]) {
+        sim.count("back-fills");
+        for result in results {
+            let (monitor, place) = self.place(sim, agent, result);
+            self.monitors[monitor].checks[agent][place].is_acknowledged = true;
+        }
+    }
+
+    pub(super) fn votes<'a>(&'a self, sim: &'a Sim, monitor: usize) -> Votes<'a> {
+        let monitor = &self.monitors[monitor];
+        Votes {
+            sim,
+            record: self,
+            monitor,
+            spec: &monitor.spec,
+            meaning: monitor.spec.meaning(),
+            now: sim.now(),
+        }
+    }
+}
+
+/// The votes on one monitor now.
+pub(super) struct Votes<'a> {
+    sim: &'a Sim,
+    record: &'a Record,
+    monitor: &'a MonitorRecord,
+    spec: &'a MonitorSpec,
+    meaning: Meaning,
+    now: Duration,
+}
+
+pub(super) struct DownVote {
+    /// From the first to the newest of its failures in a row.
+    pub(super) lasts: Duration,
+    /// Since when it stands at the earliest.
+    earliest: Duration,
+    /// When it may have turned Down; `None` where the agent never saw it up.
+    turned: Option<RangeInclusive<Duration>>,
+}
+
+impl Votes<'_> {
+    /// The checks of the present meaning that the engine has heard of, live or in a summary.
+    fn known(&self, agent: usize) -> impl DoubleEndedIterator<Item = &Check> {
+        let checks = self.monitor.checks[agent].iter();
+        checks.filter(|check| {
+            check.meaning == self.meaning && (check.handed_at.is_some() || check.is_summarised)
+        })
+    }
+
+    fn saw(&self, agent: usize, what: Saw) -> impl DoubleEndedIterator<Item = &Check> {
+        self.known(agent).filter(move |check| check.saw == what)
+    }
+
+    fn is_fresh(&self, check: &Check) -> bool {
+        self.record.ages_unknown || self.now < check.dated + window(self.spec) + LAG
+    }
+
+    fn is_heard(&self, number: usize) -> bool {
+        let agent = &self.record.agents[number];
+        let gone_at = agent
+            .lost_at
+            .map(|at| at + secs(60))
+            .into_iter()
+            .chain(agent.revoked_at)
+            .min();
+        let mut conclusive = self
+            .known(number)
+            .filter(|check| matches!(check.saw, Saw::Up | Saw::Down));
+        gone_at.is_none_or(|at| self.now < at + LAG) && conclusive.any(|check| self.is_fresh(check))
+    }
+
+    /// The newest such result that came live since the agent last connected, unless it has gone blind since.
+    fn live(&self, agent: usize, what: Saw) -> Option<&Check> {
+        let connected_at = self.record.agents[agent].connected_at;
+        let is_live = |at| at + LAG >= connected_at || self.now < connected_at + LAG;
+        let is_blind = self
+            .known(agent)
+            .next_back()
+            .is_some_and(|last| last.saw == Saw::Blind && last.is_counted);
+        let live = self
+            .saw(agent, what)
+            .filter(|check| check.handed_at.is_some_and(is_live));
+        live.max_by_key(|check| check.dated)
+            .filter(|_| self.is_heard(agent) && !is_blind)
+    }
+
+    fn down_vote(&self, agent: usize) -> Option<DownVote> {
+        let newest = self
+            .live(agent, Saw::Down)
+            .filter(|check| self.is_fresh(check))?;
+        let last_up = self
+            .saw(agent, Saw::Up)
+            .rfind(|check| check.is_counted)
+            .map(|check| check.started);
+        let run: Vec<_> = self
+            .saw(agent, Saw::Down)
+            .filter(|check| Some(check.dated) >= last_up)
+            .collect();
+        let first = run.iter().map(|check| check.started).min()?;
+        let failures = usize::from(self.spec.failures.get());
+        // Where it takes several successes to vote Up, an older Down vote may stand.
+        let may_stand = self.spec.successes.get() > 1;
+        if Some(newest.dated) < last_up || (run.len() < failures && !may_stand) {
+            return None;
+        }
+        let earliest = if may_stand { Duration::ZERO } else { first };
+        let turned = self
+            .saw(agent, Saw::Up)
+            .map(|check| check.dated)
+            .max()
+            .map(|up| {
+                let mut since = run
+                    .iter()
+                    .filter(|check| check.is_counted && check.started > up);
+                earliest
+                    ..=since
+                        .nth(failures - 1)
+                        .map_or(self.now, |check| check.dated)
+            });
+        Some(DownVote {
+            lasts: newest.dated - first,
+            earliest,
+            turned,
+        })
+    }
+
+    fn may_vote_up(&self, agent: usize) -> bool {
+        self.live(agent, Saw::Up).is_some_and(|up| {
+            let since = self
+                .saw(agent, Saw::Down)
+                .filter(|check| check.is_counted && check.started > up.dated);
+            since.count() < self.spec.failures.get().into()
+        })
+    }
+
+    /// Since when an agent's last results, enough for a vote, are all Up and were counted.
+    fn surely_up_since(&self, agent: usize) -> Option<Duration> {
+        let is_up = |check: &&Check| {
+            check.saw == Saw::Up && check.is_counted && check.started > self.monitor.edited_at + LAG
+        };
+        let mut ups = self.known(agent).rev().take_while(is_up);
+        Some(ups.nth(usize::from(self.spec.successes.get()) - 1)?.started)
+    }
+
+    /// Those of its agents, unless a region of two lacks their majority.
+    pub(super) fn down_votes(&self, region: usize) -> Vec<DownVote> {
+        let agents: Vec<usize> = self.sim.world.agents_in(region).collect();
+        let objects = |&number: &usize| {
+            let agent = &self.record.agents[number];
+            let is_recent =
+                |since| since > agent.connected_at && self.now < since + window(self.spec);
+            agent.lost_at.or(agent.revoked_at).is_none()
+                && self.surely_up_since(number).is_some_and(is_recent)
+        };
+        if agents.len() == 2 && agents.iter().any(objects) {
+            return Vec::new();
+        }
+        agents
+            .into_iter()
+            .filter_map(|agent| self.down_vote(agent))
+            .collect()
+    }
+
+    pub(super) fn is_quarantined(&self, region: usize) -> bool {
+        self.record.regions[region]
+            .quarantined_at
+            .is_some_and(|at| at + LAG < self.now)
+    }
+
+    /// Without quarantined ones, where the others can make the quorum.
+    fn voting_regions(&self) -> Vec<usize> {
+        let mut regions = self.sim.world.regions_of(self.spec);
+        let trusted = regions
+            .iter()
+            .filter(|&&region| self.record.regions[region].quarantined_at.is_none());
+        if trusted.count() >= required(self.spec) {
+            regions.retain(|&region| !self.is_quarantined(region));
+        }
+        regions
+    }
+
+    fn regions_where(&self, holds: impl Fn(usize) -> bool) -> usize {
+        self.voting_regions()
+            .into_iter()
+            .filter(|&region| self.sim.world.agents_in(region).any(&holds))
+            .count()
+    }
+
+    pub(super) fn heard(&self) -> usize {
+        self.regions_where(|agent| self.is_heard(agent))
+    }
+
+    pub(super) fn up(&self) -> usize {
+        self.regions_where(|agent| self.may_vote_up(agent))
+    }
+
+    /// Regions that failed twice, a second apart, or turned Down together with another.
+    pub(super) fn confirmed_down(&self) -> usize {
+        let votes: Vec<_> = self
+            .voting_regions()
+            .into_iter()
+            .map(|region| self.down_votes(region))
+            .collect();
+        let near = window(self.spec).min(secs(600));
+        let together = |a: &DownVote, b: &DownVote| {
+            let both = a.turned.as_ref().zip(b.turned.as_ref());
+            both.is_some_and(|(a, b)| {
+                *a.start() <= *b.end() + near && *b.start() <= *a.end() + near
+            })
+        };
+        let is_confirmed = |&region: &usize| {
+            let others = || votes[..region].iter().chain(&votes[region + 1..]).flatten();
+            votes[region]
+                .iter()
+                .any(|vote| vote.lasts >= secs(1) || others().any(|other| together(vote, other)))
+        };
+        (0..votes.len()).filter(is_confirmed).count()
+    }
+
+    /// Whether a region votes Down, and another saw it up after that had begun.
+    pub(super) fn fails_alone(&self, region: usize) -> bool {
+        let agents = 0..self.sim.world.agents.len();
+        let others = agents.filter(|&agent| self.sim.world.agents[agent] != region);
+        let last_up = others
+            .flat_map(|agent| self.saw(agent, Saw::Up))
+            .map(|check| check.dated)
+            .max();
+        self.down_votes(region)
+            .iter()
+            .any(|vote| Some(vote.earliest) < last_up)
+    }
+
+    /// Whether a live Up result came from a region since the incident opened.
+    pub(super) fn was_seen_up(&self, region: usize) -> bool {
+        let mut ups = self
+            .sim
+            .world
+            .agents_in(region)
+            .flat_map(|agent| self.saw(agent, Saw::Up));
+        ups.any(|check| {
+            check
+                .handed_at
+                .is_some_and(|at| at + LAG >= self.monitor.opened_at)
+        })
+    }
+
+    /// The agent of a region whose results alone make its vote.
+    fn only_agent(&self, region: usize) -> Option<usize> {
+        let mut agents = self.sim.world.agents_in(region);
+        agents
+            .next()
+            .filter(|_| agents.next().is_none() && !self.record.regions[region].was_quarantined)
+    }
+
+    pub(super) fn has_surely_recovered(&self, region: usize) -> bool {
+        self.only_agent(region)
+            .and_then(|agent| self.surely_up_since(agent))
+            .is_some()
+    }
+
+    /// When a region surely voted Down for the last time.
+    pub(super) fn last_voted_down(&self, region: usize) -> Option<Duration> {
+        let agent = self
+            .only_agent(region)
+            .filter(|_| self.spec.failures.get() == 1)?;
+        let not_before = self
+            .monitor
+            .edited_at
+            .max(self.record.started_at.last().copied().unwrap_or_default());
+        let last = self.saw(agent, Saw::Down).rfind(|check| check.is_counted)?;
+        (last.started > not_before + LAG).then_some(last.started)
+    }
+}

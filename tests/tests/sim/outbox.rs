@@ -1,0 +1,136 @@
+//! The product's `Delivery` between the engine and the world's receivers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::timeout_at;
+use vigilmon_common::id::{ChannelId, IncidentId};
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::delivery::{self, Answer, Delivery, Failure, Input, Limits, Report};
+use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_coordinator::engine::{Notifier, Waiting};
+use vigilmon_coordinator::notify::Channels;
+use vigilmon_coordinator::store::{Change, StateStore};
+use vigilmon_runtime::clock::ClockSteps;
+
+use crate::coordinator::{Coordinator, channel, receiver};
+use crate::dice::Dice;
+use crate::faults::{Kind, Receiver};
+use crate::mutants::Defect;
+use crate::simulation::Sim;
+use crate::world::{MAIL, millis, secs};
+
+pub(crate) const RETRY_AFTER: Duration = secs(45);
+
+pub(crate) struct Mailbox(pub(crate) mpsc::UnboundedSender<Vec<Row>>);
+
+#[tonic::async_trait]
+impl Notifier for Mailbox {
+    fn added(&self, rows: Vec<Row>) {
+        // The process may be dead.
+        let _ = self.0.send(rows);
+    }
+
+    fn channel_changed(&self, _: &Channel) {}
+
+    async fn waiting(&self, _: ChannelId) -> Option<Vec<Waiting>> {
+        None
+    }
+}
+
+pub(crate) async fn run(
+    coordinator: Arc<Coordinator>,
+    mut added: mpsc::UnboundedReceiver<Vec<Row>>,
+) -> Option<()> {
+    let Coordinator {
+        sim, engine, state, ..
+    } = &*coordinator;
+    let mut dice = Dice(sim.world.seed);
+    let mut steps = ClockSteps::new(engine.clock().clone());
+    let mut delivery = Delivery::new(Limits::default());
+    delivery.set_takes_digests(channel(MAIL), true);
+    let mut answers = BTreeMap::new();
+    let mut input = Input::Added(state.load().await.ok()?.rows.into_values().collect());
+    loop {
+        if let Input::Added(rows) = &mut input
+            && sim.has(Defect::OutboxWithoutOrder)
+        {
+            for row in rows.iter_mut().filter(|row| !row.is_waiting()) {
+                row.subject = RowSubject::Incident(IncidentId::from_bytes(dice.id()));
+            }
+        }
+        let (now, stepped) = steps.now();
+        let mut effects = delivery::Effects::default();
+        for input in stepped.map(Input::ClockSet).into_iter().chain([input]) {
+            effects.then(delivery.on(input, now, &mut || engine.next_row()));
+        }
+        if !effects.changes.is_empty() {
+            let changes = effects.changes.into_iter().map(|change| match change {
+                delivery::Change::Save(row) => Change::PutRow(Box::new(row)),
+                settled => Change::RemoveRow(settled.row()),
+            });
+            state.commit(changes.collect()).await.ok()?;
+        }
+        for rows in effects
+            .attempts
+            .into_iter()
+            .map(|row| vec![row])
+            .chain(effects.digests)
+        {
+            answers.insert(
+                (sim.now() + dice.span(millis(500)), rows[0].id),
+                send(sim, &rows),
+            );
+        }
+        for row in effects.steps {
+            engine.step_due(row).await;
+        }
+        for report in effects.reports {
+            match report {
+                Report::Disable { channel, reason } => engine.disable(channel, reason).await,
+                Report::Failing { channel, error, .. } => {
+                    engine.failing(channel, Some(error)).await
+                }
+                Report::Working { channel } => engine.failing(channel, None).await,
+            }
+        }
+        let due = delivery.next_wake().map(|at| sim.now() + at.since(now));
+        let wake = answers
+            .keys()
+            .map(|(at, _)| *at)
+            .chain(due)
+            .fold(sim.now() + secs(30), Duration::min);
+        input = match (
+            timeout_at(sim.instant(wake), added.recv()).await,
+            answers.first_entry(),
+        ) {
+            (Ok(rows), _) => Input::Added(rows?),
+            (Err(_), Some(first)) if first.key().0 <= sim.now() => Input::Finished {
+                row: first.key().1,
+                answer: first.remove(),
+                random: dice.number(),
+            },
+            (Err(_), _) => Input::Tick,
+        };
+    }
+}
+
+fn send(sim: &Sim, rows: &[Row]) -> Answer {
+    let to = receiver(rows[0].channel);
+    let fault = sim.active().into_iter().find_map(|fault| match fault.kind {
+        Kind::Receiver { receiver, how } if receiver == to => Some(how),
+        _ => None,
+    });
+    sim.record().messages.attempted(sim, rows, fault);
+    match fault {
+        None => Answer::Delivered,
+        Some(Receiver::Fails) => Answer::of_status(503, None),
+        Some(Receiver::LimitsRate) => Answer::of_status(
+            429,
+            Some(RETRY_AFTER).filter(|_| !sim.has(Defect::RetryAfterIgnored)),
+        ),
+        Some(Receiver::TakesAndDies) => Answer::Failed(Failure::transient("connection reset")),
+    }
+}

@@ -1,0 +1,296 @@
+//! The coordinator's side of an agent's connection: the product's `CoordinatorEnd` between a link and the engine.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use vigilmon_common::id::{AgentId, MonitorId, SessionId};
+use vigilmon_common::name::Region;
+use vigilmon_common::outcome::Outcome;
+use vigilmon_common::result::{CheckResult, Run};
+use vigilmon_common::session::coordinator::{
+    Admitted, CREDITS, Closed, CoordinatorEnd, Effect, Input,
+};
+use vigilmon_common::session::messages::Ack;
+use vigilmon_common::session::{AgentMessage, CoordinatorMessage, agent};
+use vigilmon_coordinator::engine::{Arrival, SESSION_QUEUE, ToAgent};
+use vigilmon_proto::convert::session::{agent_message_from_wire, batch_from_wire};
+use vigilmon_proto::v1;
+use vigilmon_runtime::clock::ClockSteps;
+
+use crate::coordinator::{Coordinator, token};
+use crate::faults::{Kind, Link};
+use crate::link::{Receiver, Sender};
+use crate::mutants::Defect;
+use crate::simulation::Sim;
+use crate::world::{millis, secs};
+
+/// As on the wire, where times are ages.
+pub(crate) enum Upstream {
+    Session(Box<v1::AgentMessage>),
+    Backfill(v1::ResultBatch),
+}
+
+struct Session<'a> {
+    sim: &'a Sim,
+    coordinator: &'a Coordinator,
+    agent: usize,
+    id: AgentId,
+    region: Region,
+    end: CoordinatorEnd,
+    effects: Vec<Effect>,
+    outbound: Sender<agent::Input>,
+    /// How long the last pulses travelled. The coordinator cannot know of a delay that all of them had.
+    pulse_delays: VecDeque<Duration>,
+    /// How long the last message did.
+    delay: Duration,
+    heard_of: BTreeSet<MonitorId>,
+}
+
+/// Here and below, `None` ends the session.
+pub(crate) async fn serve(
+    coordinator: Arc<Coordinator>,
+    agent: usize,
+    mut inbound: Receiver<Upstream>,
+    outbound: Sender<agent::Input>,
+) -> Option<()> {
+    let (sim, engine) = (&*coordinator.sim, &coordinator.engine);
+    let (Upstream::Session(wire), delay) = inbound.receive().await? else {
+        panic!("a backfill came first")
+    };
+    let Ok(AgentMessage::Hello(hello)) =
+        agent_message_from_wire(*wire, AgentId::from_bytes([0; 16]), sim.wall())
+    else {
+        panic!("no Hello came")
+    };
+    let sent = sim.now() - delay;
+    let arrival = Arrival {
+        token: token(sim.world.agents[agent]),
+        name: hello.name.clone(),
+        region: hello.region.clone(),
+        boot: hello.boot,
+        build: String::new(),
+        capabilities: Vec::new(),
+        session: SessionId::from_bytes(sent.as_millis().to_be_bytes()),
+    };
+    let (id, session_id) = (arrival.agent(), arrival.session);
+    coordinator
+        .fences
+        .lock()
+        .unwrap()
+        .admit(id, hello.boot)
+        .ok()?;
+    sim.record().agents[agent].lost_at = None;
+    let unnoticed = coordinator.unnoticed.lock().unwrap().remove(&agent);
+    let (assignment, mut from_engine) = match unnoticed {
+        Some(from_engine) => (engine.snapshot(id).await.ok()?, from_engine),
+        None => {
+            let (sender, from_engine) = mpsc::channel(SESSION_QUEUE);
+            (engine.connect(arrival, sender).await.ok()?, from_engine)
+        }
+    };
+    sim.record().connected(sim, agent, id, session_id);
+    let mut effects = Vec::new();
+    let admitted = Admitted {
+        agent: id,
+        session: session_id,
+        protocol: 1,
+        assignment,
+    };
+    let mut session = Session {
+        sim,
+        coordinator: &coordinator,
+        agent,
+        id,
+        end: CoordinatorEnd::open(&hello, admitted, sim.wall(), &mut effects),
+        region: hello.region,
+        effects,
+        outbound,
+        pulse_delays: [sim.now() - sent].into(),
+        delay,
+        heard_of: BTreeSet::new(),
+    };
+    session.run(&mut inbound, &mut from_engine).await;
+    if sim.has(Defect::ReconnectUnnoticed)
+        && sim.is_active(Kind::Link {
+            agent,
+            how: Link::Slow,
+        })
+    {
+        coordinator
+            .unnoticed
+            .lock()
+            .unwrap()
+            .insert(agent, from_engine);
+    } else {
+        engine.disconnect(id, session_id).await;
+        sim.record().disconnected(sim, agent, session_id);
+    }
+    None
+}
+
+impl Session<'_> {
+    async fn run(
+        &mut self,
+        inbound: &mut Receiver<Upstream>,
+        from_engine: &mut mpsc::Receiver<ToAgent>,
+    ) -> Option<()> {
+        let mut steps = ClockSteps::new(self.coordinator.engine.clock().clone());
+        let mut inputs = VecDeque::new();
+        loop {
+            for effect in std::mem::take(&mut self.effects) {
+                self.perform(effect, &mut inputs).await?;
+            }
+            let mut received = None;
+            if inputs.is_empty() {
+                let wait = self.end.next_wake()?.since(self.sim.wall());
+                tokio::select! {
+                    biased;
+                    said = from_engine.recv() => inputs.push_back(self.of_engine(said?)),
+                    message = inbound.receive() => received = Some(message?),
+                    () = tokio::time::sleep(wait) => {}
+                }
+            }
+            let (now, stepped) = steps.now();
+            if let Some(by_millis) = stepped {
+                self.end.clock_stepped(by_millis);
+            }
+            let input = match received {
+                None => inputs.pop_front().unwrap_or(Input::Tick),
+                Some((Upstream::Session(wire), delay)) => {
+                    self.delay = delay;
+                    Input::Received(agent_message_from_wire(*wire, self.id, now).unwrap())
+                }
+                Some((Upstream::Backfill(wire), _)) => {
+                    self.backfill(wire).await?;
+                    continue;
+                }
+            };
+            self.end.on(input, now, &mut self.effects);
+        }
+    }
+
+    fn of_engine(&self, said: ToAgent) -> Input {
+        match said {
+            ToAgent::CheckNow(ask)
+                if ask.count > 10 && self.sim.has(Defect::LongRechecksDropped) =>
+            {
+                Input::Tick
+            }
+            ToAgent::CheckNow(ask) => {
+                self.sim.record().asked(self.sim, self.agent, &ask);
+                Input::CheckNow(ask)
+            }
+            ToAgent::Delta(delta) => Input::Delta(delta),
+            ToAgent::AskSummary(monitors) => Input::AskSummary(monitors),
+            ToAgent::Close(why) => Input::Leave(why),
+        }
+    }
+
+    async fn perform(&mut self, effect: Effect, inputs: &mut VecDeque<Input>) -> Option<()> {
+        let (sim, agent, engine) = (self.sim, self.agent, &self.coordinator.engine);
+        let hidden_delay = self
+            .pulse_delays
+            .iter()
+            .copied()
+            .fold(self.delay, Duration::min);
+        match effect {
+            Effect::Send(CoordinatorMessage::Delta(_))
+                if sim.is_active(Kind::Link {
+                    agent,
+                    how: Link::LosesDeltas,
+                }) => {}
+            Effect::Send(message) => self.outbound.send(agent::Input::Received(message)),
+            Effect::Results { results, seq } => {
+                let places = sim.record().handed_over(sim, agent, &results, hidden_delay);
+                let results = self.with_invented_ups(results);
+                engine
+                    .results(&self.region, results)
+                    .await
+                    .ok()?
+                    .durable()
+                    .await
+                    .ok()?;
+                sim.record().decided(agent, &places);
+                inputs.push_back(Input::Durable(seq));
+            }
+            Effect::Summary(mut entries) => {
+                sim.record()
+                    .summarised(agent, sim.now() - self.delay, hidden_delay);
+                for entry in &mut entries {
+                    self.heard_of.insert(entry.monitor);
+                    if sim.has(Defect::SummaryInventsAnUp)
+                        && entry.outcome.is_down()
+                        && entry.other_age.is_none()
+                    {
+                        (entry.run_age, entry.other_age) = (entry.age, Some(entry.age + secs(1)));
+                    }
+                }
+                engine.summary(self.id, entries).await.ok()?;
+            }
+            Effect::Health(health) => {
+                self.pulse_delays.truncate(7);
+                self.pulse_delays.push_front(self.delay);
+                engine.agent_said(self.id, Some(health), None);
+            }
+            Effect::WantSnapshot => {
+                inputs.push_back(Input::Snapshot(engine.snapshot(self.id).await.ok()?))
+            }
+            Effect::Close(why) => {
+                sim.require(
+                    matches!(why, Closed::Silent | Closed::Left(_)),
+                    "an agent sends in order and within its credits",
+                    why,
+                );
+                return None;
+            }
+            Effect::Rejected(_) | Effect::Gap(_) | Effect::Answer { .. } | Effect::ClockOff(_) => {}
+        }
+        Some(())
+    }
+
+    /// For a mutant: what a new agent first sees down, it seems to have seen up a moment before.
+    fn with_invented_ups(&mut self, mut results: Vec<CheckResult>) -> Vec<CheckResult> {
+        if self.sim.has(Defect::NewAgentInventsAnUp)
+            && let Some(first) = results.first()
+            && self.heard_of.insert(first.monitor)
+            && self.sim.record().monitors[self.sim.world.monitor(first.monitor)]
+                .open
+                .is_none()
+        {
+            let started = first.started - millis(1);
+            results.insert(
+                0,
+                CheckResult {
+                    started,
+                    run: Run::Slot(started),
+                    outcome: Outcome::Up,
+                    ..first.clone()
+                },
+            );
+        }
+        results
+    }
+
+    async fn backfill(&self, wire: v1::ResultBatch) -> Option<()> {
+        let (now, mut refused) = (self.sim.wall(), Vec::new());
+        let batch = batch_from_wire(wire, self.id, now).unwrap();
+        let seq = batch.end_seq() - 1;
+        let results = self.end.judge().usable(batch, now, &mut refused);
+        self.coordinator
+            .engine
+            .backfill(&self.region, results.clone())
+            .await
+            .ok()?;
+        self.sim
+            .record()
+            .back_filled(self.sim, self.agent, &results);
+        self.outbound.send(agent::Input::BackfillAcked(Ack {
+            seq,
+            refused,
+            credits: CREDITS,
+        }));
+        Some(())
+    }
+}

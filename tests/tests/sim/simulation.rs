@@ -1,0 +1,185 @@
+//! One run of one world, on one thread, in tokio's paused time; and what its tasks share.
+
+use std::collections::BTreeMap;
+use std::fmt::Arguments;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::Instant;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::Clock;
+
+use crate::coordinator::Coordinator;
+use crate::faults::{Fault, Kind};
+use crate::mutants::{Defect, Mutant};
+use crate::oracle::Record;
+use crate::world::{BEGIN, World};
+use crate::{healing, trouble};
+
+pub(crate) struct Sim {
+    pub(crate) world: World,
+    pub(crate) mutant: Option<Mutant>,
+    /// Those of the world, and those that the healing adds.
+    pub(crate) faults: Mutex<Vec<Fault>>,
+    /// By how many milliseconds the coordinator's wall clock is ahead.
+    pub(crate) clock_ahead: AtomicI64,
+    pub(crate) coordinator: Mutex<Option<Arc<Coordinator>>>,
+    /// Rings after each check and each commit.
+    pub(crate) changed: Notify,
+    begin: Instant,
+    record: Mutex<Record>,
+    prints: bool,
+    trace: Mutex<DefaultHasher>,
+    counts: Mutex<Counts>,
+    violation: OnceLock<Violation>,
+    violated: Notify,
+}
+
+/// How often situations were reached.
+pub(crate) type Counts = BTreeMap<&'static str, u64>;
+
+#[derive(Clone)]
+pub(crate) struct Violation {
+    pub(crate) at: Duration,
+    pub(crate) promise: &'static str,
+    pub(crate) about: String,
+}
+
+pub(crate) struct Report {
+    pub(crate) simulated: Duration,
+    pub(crate) hash: u64,
+    pub(crate) counts: Counts,
+    pub(crate) violation: Option<Violation>,
+}
+
+pub(crate) fn run(world: &World, mutant: Option<Mutant>, prints: bool) -> Report {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap()
+        .block_on(async {
+            let sim = Arc::new(Sim {
+                world: world.clone(),
+                mutant,
+                faults: Mutex::new(world.faults.clone()),
+                clock_ahead: AtomicI64::new(0),
+                coordinator: Mutex::default(),
+                changed: Notify::new(),
+                begin: Instant::now(),
+                record: Mutex::new(Record::new(world)),
+                prints,
+                trace: Mutex::default(),
+                counts: Mutex::default(),
+                violation: OnceLock::new(),
+                violated: Notify::new(),
+            });
+            tokio::select! {
+                biased;
+                () = sim.violated.notified() => {}
+                () = async { trouble::run(&sim).await; healing::run(&sim).await } => {}
+            }
+            // It refers back to the simulation.
+            sim.coordinator.lock().unwrap().take();
+            Report {
+                simulated: sim.now(),
+                hash: sim.trace.lock().unwrap().finish(),
+                counts: sim.counts.lock().unwrap().clone(),
+                violation: sim.violation.get().cloned(),
+            }
+        })
+}
+
+impl Sim {
+    /// The true time.
+    pub(crate) fn now(&self) -> Duration {
+        self.begin.elapsed()
+    }
+
+    pub(crate) fn instant(&self, at: Duration) -> Instant {
+        self.begin + at
+    }
+
+    pub(crate) async fn sleep_until(&self, at: Duration) {
+        tokio::time::sleep_until(self.instant(at)).await;
+    }
+
+    /// The coordinator's wall clock.
+    pub(crate) fn wall(&self) -> Time {
+        (BEGIN + self.now()).moved(self.clock_ahead.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn record(&self) -> MutexGuard<'_, Record> {
+        self.record.lock().unwrap()
+    }
+
+    /// The coordinator, while it runs.
+    pub(crate) fn coordinator(&self) -> Option<Arc<Coordinator>> {
+        self.coordinator.lock().unwrap().clone()
+    }
+
+    pub(crate) fn has(&self, defect: Defect) -> bool {
+        matches!(self.mutant, Some(Mutant::Part(broken)) if broken == defect)
+    }
+
+    /// The faults that last now.
+    pub(crate) fn active(&self) -> Vec<Fault> {
+        let (now, faults) = (self.now(), self.faults.lock().unwrap());
+        faults
+            .iter()
+            .filter(|fault| fault.at <= now && now < fault.until)
+            .copied()
+            .collect()
+    }
+
+    pub(crate) fn is_active(&self, kind: Kind) -> bool {
+        self.active().iter().any(|fault| fault.kind == kind)
+    }
+
+    pub(crate) fn trace(&self, event: Arguments<'_>) {
+        (self.now(), event.to_string()).hash(&mut *self.trace.lock().unwrap());
+        if self.prints {
+            println!("{:11.3} {event}", self.now().as_secs_f64());
+        }
+    }
+
+    pub(crate) fn count(&self, situation: &'static str) {
+        *self.counts.lock().unwrap().entry(situation).or_default() += 1;
+    }
+
+    /// Ends the run unless the promise holds.
+    pub(crate) fn require(
+        &self,
+        holds: bool,
+        promise: &'static str,
+        about: impl std::fmt::Display,
+    ) {
+        if !holds {
+            self.violation.get_or_init(|| Violation {
+                at: self.now(),
+                promise,
+                about: about.to_string(),
+            });
+            self.violated.notify_one();
+        }
+    }
+}
+
+pub(crate) struct CoordinatorClock(pub(crate) Arc<Sim>);
+
+impl Clock for CoordinatorClock {
+    fn now(&self) -> Time {
+        self.0.wall()
+    }
+
+    fn monotonic(&self) -> Duration {
+        match self.0.has(Defect::MonotonicClockSteps) {
+            true => self.0.wall().since(Time::EPOCH),
+            false => self.0.now(),
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The state as one process has it: commits take time, are shown to the oracles, and end with a kill.
+
+use std::sync::{Arc, Mutex};
+
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::incident::Scope;
+use vigilmon_coordinator::store::{
+    Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError,
+};
+
+use crate::faults::Moment;
+use crate::mutants::Defect;
+use crate::simulation::Sim;
+use crate::world::{millis, secs};
+
+pub(crate) struct WatchedState {
+    sim: Arc<Sim>,
+    disk: Arc<dyn StateStore>,
+    pub(crate) dies_at: Mutex<Option<Moment>>,
+    pub(crate) killed: CancellationToken,
+}
+
+impl WatchedState {
+    pub(crate) fn new(sim: &Arc<Sim>, disk: &Arc<dyn StateStore>) -> Self {
+        Self {
+            sim: sim.clone(),
+            disk: disk.clone(),
+            dies_at: Mutex::default(),
+            killed: CancellationToken::new(),
+        }
+    }
+
+    fn survive(&self, dies: bool) -> Result<(), StoreError> {
+        if dies {
+            self.sim.count("kills at the commit of an incident");
+            self.killed.cancel();
+        }
+        match self.killed.is_cancelled() {
+            true => Err(StoreError::Closed { store: "state" }),
+            false => Ok(()),
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl StateStore for WatchedState {
+    async fn commit(&self, mut changes: Vec<Change>) -> Result<CommitNo, StoreError> {
+        let sim = &self.sim;
+        let mut dies_at = None;
+        for change in &mut changes {
+            if let Change::PutIncident(incident) = change {
+                dies_at = *self.dies_at.lock().unwrap();
+                if sim.has(Defect::UpSpansNotStored) && !incident.is_open() {
+                    *incident.up_spans = Default::default();
+                }
+            }
+        }
+        if dies_at.is_some() && sim.has(Defect::StateAcknowledgesEarly) {
+            let killed = self.killed.clone();
+            tokio::spawn(async move {
+                tokio::time::sleep(secs(1)).await;
+                killed.cancel();
+            });
+            return self.disk.commit(Vec::new()).await;
+        }
+        self.survive(dies_at == Some(Moment::BeforeCommit))?;
+        sim.record().committed(sim, &changes);
+        sim.changed.notify_waiters();
+        let commit = self.disk.commit(changes).await?;
+        tokio::time::sleep(millis(1 + commit.0 % 7)).await;
+        self.survive(dies_at == Some(Moment::AfterCommit))?;
+        Ok(commit)
+    }
+
+    async fn load(&self) -> Result<State, StoreError> {
+        let mut state = self.disk.load().await?;
+        for durable in state.durables.values_mut() {
+            if self.sim.has(Defect::RecoveryNotStored) {
+                durable.recovered.clear();
+            }
+            if self.sim.has(Defect::FlappingNotStored) {
+                durable.flapping = Default::default();
+            }
+        }
+        for incident in state.incidents.values_mut() {
+            if incident.scope == Scope::System && self.sim.has(Defect::QuarantineNotStored) {
+                incident.named.clear();
+            }
+        }
+        if self.sim.has(Defect::OutboxNotReloaded) {
+            state.rows.clear();
+        }
+        Ok(state)
+    }
+
+    async fn export(&self) -> Result<Vec<Entry>, StoreError> {
+        self.disk.export().await
+    }
+
+    async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError> {
+        self.disk.pending(limit).await
+    }
+
+    async fn size(&self) -> Result<u64, StoreError> {
+        self.disk.size().await
+    }
+
+    fn health(&self) -> &Health {
+        self.disk.health()
+    }
+
+    async fn close(&self) -> Result<(), StoreError> {
+        self.disk.close().await
+    }
+}

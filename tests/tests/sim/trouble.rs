@@ -1,0 +1,143 @@
+//! The first part of a run: everything starts, and the world's faults strike.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use tokio::time::{sleep, timeout};
+use vigilmon_common::heartbeat::{Method, Signal};
+use vigilmon_coordinator::engine::{Actor, PingRequest};
+use vigilmon_coordinator::store::memory::MemoryHistory;
+
+use crate::agent;
+use crate::coordinator::{Coordinator, configured_stores};
+use crate::dice::Dice;
+use crate::faults::{Fault, Kind, Moment};
+use crate::mutants::Defect;
+use crate::simulation::Sim;
+use crate::world::{JOB_EVERY, secs};
+
+pub(crate) async fn run(sim: &Arc<Sim>) {
+    let world = &sim.world;
+    let mut stores = configured_stores(world).await;
+    let mut coordinator = Coordinator::start(sim, &stores).await;
+    for agent in 0..world.agents.len() {
+        tokio::spawn(agent::supervise(sim.clone(), agent));
+    }
+    for job in 0..world.jobs.len() {
+        tokio::spawn(ping(sim.clone(), job));
+    }
+    for &fault in &world.faults {
+        tokio::spawn(operate(sim.clone(), fault));
+    }
+    for fault in &world.faults {
+        let Kind::CoordinatorKilled(moment) = fault.kind else {
+            continue;
+        };
+        sim.sleep_until(fault.at).await;
+        if moment != Moment::Now {
+            *coordinator.state.dies_at.lock().unwrap() = Some(moment);
+            // There may be no incident.
+            let _ = timeout(secs(90), coordinator.state.killed.cancelled()).await;
+        }
+        coordinator.kill().await;
+        if sim.has(Defect::HistoryNotSynced) {
+            stores.history = Arc::new(MemoryHistory::default());
+        }
+        sleep(secs(1).max(fault.until - fault.at)).await;
+        coordinator = Coordinator::start(sim, &stores).await;
+    }
+    sim.sleep_until(world.trouble).await;
+}
+
+/// What operators do. Their commands may be refused, or die with the coordinator: the oracles go by what was committed.
+async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
+    sim.sleep_until(fault.at).await;
+    let engine = || Some(sim.coordinator()?.engine.clone());
+    let by = || Actor {
+        name: "operator".to_owned(),
+    };
+    match fault.kind {
+        Kind::ClockSet { seconds } => {
+            sim.clock_ahead.fetch_add(seconds * 1000, Ordering::Relaxed);
+            sim.record().clock_set_at = Some(sim.now());
+        }
+        Kind::Edit {
+            monitor,
+            new_meaning,
+        } => {
+            let seed = fault.at.as_millis() as u64;
+            let url = sim.record().monitors[monitor].spec.kind.target();
+            let path = if new_meaning {
+                seed
+            } else {
+                url.rsplit('/').next()?.parse().unwrap()
+            };
+            let draft = sim.world.draft(monitor, path, &mut Dice(seed));
+            engine()?
+                .update_monitor(by(), &format!("m{monitor}"), None, |_| Ok(draft))
+                .await
+                .ok()?;
+        }
+        Kind::Pause { monitor } => {
+            let name = format!("m{monitor}");
+            engine()?.pause_monitor(by(), &name, true).await.ok()?;
+            sim.sleep_until(fault.until).await;
+            engine()?.pause_monitor(by(), &name, false).await.ok()?;
+        }
+        Kind::Remove { monitor } => engine()?
+            .remove_monitor(by(), &format!("m{monitor}"), None)
+            .await
+            .ok()?,
+        Kind::AgentRevoked { agent } => {
+            engine()?
+                .revoke_agent(by(), &format!("a{agent}"))
+                .await
+                .ok()?;
+        }
+        Kind::Acknowledge => {
+            for incident in engine()?.incidents(true) {
+                engine()?
+                    .acknowledge(by(), incident.id, String::new())
+                    .await
+                    .ok()?;
+            }
+        }
+        _ => {}
+    }
+    None
+}
+
+/// A job that pings as the documentation says, with `curl --retry 5`.
+async fn ping(sim: Arc<Sim>, job: usize) {
+    for run in 0.. {
+        sim.sleep_until(JOB_EVERY * run + secs(7)).await;
+        if sim.is_active(Kind::JobStops { job }) {
+            sim.record().jobs[job].skipped_at = Some(sim.now());
+            continue;
+        }
+        for wait in [0, 1, 2, 4, 8, 16] {
+            sleep(secs(wait)).await;
+            if (sim.has(Defect::PingsDropped) && run == 3) || try_ping(&sim, job).await.is_some() {
+                break;
+            }
+        }
+    }
+}
+
+async fn try_ping(sim: &Sim, job: usize) -> Option<()> {
+    let request = PingRequest {
+        signal: Signal::Success,
+        rid: None,
+        method: Method::Get,
+        from: None,
+        agent: "job".into(),
+        body: None,
+        body_size: 0,
+        message: None,
+    };
+    let engine = &sim.coordinator()?.engine;
+    engine
+        .ping(engine.begin_ping(sim.world.jobs[job]), request)
+        .await
+        .ok()
+}

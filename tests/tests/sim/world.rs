@@ -1,0 +1,197 @@
+//! What a seed makes: regions, agents, monitors, jobs, and the faults that will strike them.
+//!
+//! All of them are known by their numbers. Times are true ones, counted from the beginning.
+
+use std::fmt;
+use std::time::Duration;
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft, MonitorSpec};
+use vigilmon_common::name::Region;
+use vigilmon_common::time::Time;
+
+use crate::dice::Dice;
+use crate::faults::{self, Fault};
+
+/// What a right wall clock shows at the beginning.
+pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);
+/// A webhook that is told of everything, mail that takes digests, and a pager for what nobody acknowledges.
+pub(crate) const RECEIVERS: [&str; 3] = ["hook", "mail", "pager"];
+pub(crate) const HOOK: usize = 0;
+pub(crate) const MAIL: usize = 1;
+pub(crate) const PAGER: usize = 2;
+pub(crate) const JOB_EVERY: Duration = secs(60);
+pub(crate) const JOB_GRACE: Duration = secs(20);
+
+pub(crate) const fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+pub(crate) const fn millis(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+#[derive(Clone)]
+pub(crate) struct World {
+    pub(crate) seed: u64,
+    pub(crate) regions: Vec<Region>,
+    /// The region of each agent.
+    pub(crate) agents: Vec<usize>,
+    pub(crate) has_references: bool,
+    pub(crate) hosts: usize,
+    pub(crate) monitors: Vec<Monitor>,
+    pub(crate) jobs: Vec<MonitorId>,
+    pub(crate) owners: usize,
+    pub(crate) flap_hold: Duration,
+    /// For how long faults strike.
+    pub(crate) trouble: Duration,
+    pub(crate) faults: Vec<Fault>,
+}
+
+impl World {
+    pub(crate) fn new(seed: u64) -> Self {
+        let dice = &mut Dice(seed);
+        let regions = 0..dice.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 6, 7]);
+        let monitors = dice.pick(&[1, 1, 2, 2, 3, 4, 7, 10]);
+        // Only among many are five less than 30 %. They are slow, so they are rare.
+        let monitors = if seed % 50 == 49 { 20 } else { monitors };
+        let agents = regions
+            .clone()
+            .flat_map(|region| vec![region; dice.pick(&[1, 1, 1, 1, 1, 2, 2, 3])]);
+        let mut world = Self {
+            seed,
+            agents: agents.collect(),
+            regions: regions
+                .map(|n| Region::parse(&format!("r{n}")).unwrap())
+                .collect(),
+            has_references: dice.percent(60),
+            hosts: dice.pick(&[2, 5, 10]).min(monitors),
+            monitors: Vec::new(),
+            jobs: (0..dice.pick(&[0, 0, 1, 2]))
+                .map(|_| MonitorId::from_bytes(dice.id()))
+                .collect(),
+            owners: dice.pick(&[1, 1, 2]),
+            flap_hold: secs(dice.pick(&[0, 90, 90, 180, 180, 1200])),
+            trouble: secs(dice.pick(&[420, 600, 900, 1800])),
+            faults: Vec::new(),
+        };
+        for monitor in 0..monitors {
+            let spec = world
+                .draft(monitor, 0, dice)
+                .check(&Known::default())
+                .unwrap();
+            world
+                .monitors
+                .push(Monitor::new(MonitorId::from_bytes(dice.id()), spec, BEGIN));
+        }
+        world.faults = faults::plan(&world, dice);
+        world
+    }
+
+    /// Settings for a monitor. Its meaning changes with `path` alone, and the votes that it wants in a row never.
+    pub(crate) fn draft(&self, monitor: usize, path: u64, dice: &mut Dice) -> MonitorDraft {
+        let mut lasting = Dice(self.seed.rotate_left(8) ^ monitor as u64);
+        let mut regions: Vec<String> = self.regions.iter().map(Region::to_string).collect();
+        if regions.len() > 1 && dice.percent(15) {
+            regions.remove(dice.below(regions.len()));
+        }
+        let number = (1 + dice.below(regions.len())).to_string();
+        let quorum = if dice.percent(70) {
+            "majority"
+        } else {
+            dice.pick(&["any", "all", &number])
+        };
+        let url = Some(format!(
+            "https://host{}.example.com/{path}",
+            self.host(monitor)
+        ));
+        MonitorDraft {
+            name: Some(format!("m{monitor}")),
+            kind: Some(
+                HttpDraft {
+                    url,
+                    ..HttpDraft::default()
+                }
+                .into(),
+            ),
+            every: Some(secs(dice.pick(&[10, 30, 30, 30, 60, 120]))),
+            timeout: Some(secs(lasting.pick(&[2, 5, 10]))),
+            regions: Some(regions),
+            quorum: Some(quorum.to_owned()),
+            failures: Some(lasting.pick(&[1, 1, 1, 1, 1, 1, 2, 3, 12])),
+            successes: Some(lasting.pick(&[1, 1, 1, 2, 3])),
+            regional_after: Some(secs(dice.pick(&[0, 120, 300, 300]))),
+            ..MonitorDraft::default()
+        }
+    }
+
+    pub(crate) fn host(&self, monitor: usize) -> usize {
+        monitor % self.hosts
+    }
+
+    pub(crate) fn monitor(&self, id: MonitorId) -> usize {
+        self.monitors
+            .iter()
+            .position(|monitor| monitor.id == id)
+            .unwrap()
+    }
+
+    pub(crate) fn region(&self, name: &str) -> usize {
+        self.regions
+            .iter()
+            .position(|region| region.as_str() == name)
+            .unwrap()
+    }
+
+    pub(crate) fn regions_of(&self, spec: &MonitorSpec) -> Vec<usize> {
+        spec.regions
+            .iter()
+            .map(|region| self.region(region.as_str()))
+            .collect()
+    }
+
+    pub(crate) fn agents_in(&self, region: usize) -> impl Iterator<Item = usize> {
+        (0..self.agents.len()).filter(move |&agent| self.agents[agent] == region)
+    }
+}
+
+pub(crate) fn describe(spec: &MonitorSpec) -> String {
+    let regions: Vec<&str> = spec.regions.iter().map(Region::as_str).collect();
+    format!(
+        "{} {} every {:?}, timeout {:?}, {} of {}, failures {}, successes {}, regional after {}s",
+        spec.name,
+        spec.kind.target(),
+        spec.interval,
+        spec.timeout,
+        spec.quorum,
+        regions.join(" "),
+        spec.failures,
+        spec.successes,
+        spec.regional_after.as_secs()
+    )
+}
+
+impl fmt::Display for World {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "seed {}: agents in regions {:?}, references {}",
+            self.seed, self.agents, self.has_references
+        )?;
+        writeln!(
+            f,
+            "  jobs {}, receivers {}, owners {}, flap hold {}s",
+            self.jobs.len(),
+            RECEIVERS.join(" "),
+            self.owners,
+            self.flap_hold.as_secs()
+        )?;
+        for monitor in &self.monitors {
+            writeln!(f, "  {}", describe(&monitor.spec))?;
+        }
+        writeln!(f, "  in {:?} of trouble all is well but for:", self.trouble)?;
+        self.faults
+            .iter()
+            .try_for_each(|fault| writeln!(f, "  {fault}"))
+    }
+}
