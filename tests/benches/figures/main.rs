@@ -1,7 +1,7 @@
 //! Figures: what Vigilmon promises in numbers, measured on the built programs and printed.
 //!
 //! Nothing here passes or fails by a number; a figure beside its target is for people to judge.
-//! Each is measured through the doors that users and agents use.
+//! Nearly each is measured through the doors that users and agents use.
 
 mod alerts;
 mod api;
@@ -9,6 +9,7 @@ mod apply;
 mod burst;
 mod checks;
 mod cluster;
+mod decisions;
 mod first;
 mod heartbeats;
 mod pages;
@@ -27,12 +28,13 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 11] = [
+    let figures: [(&str, fn()); 12] = [
         ("first", first::print),
         ("alerts", alerts::print),
         ("storms", storms::print),
         ("checks", checks::print),
         ("results", results::print),
+        ("decisions", decisions::print),
         ("apply", apply::print),
         ("heartbeats", heartbeats::print),
         ("uptime", uptime::print),
