@@ -15,11 +15,11 @@ use crate::scene::SOON;
 
 const REGION: &str = "us-east";
 /// Where Vigilmon runs, and what it pings.
-const MACHINES: [&str; 2] = ["vigilmon", "host"];
+pub(crate) const MACHINES: [&str; 2] = ["vigilmon", "host"];
 const HOST: &str = "10.77.0.2";
 
 /// `vigilmon up` on a machine of its own.
-struct Machine {
+pub(crate) struct Machine {
     // Dropped in this order: the process first, then its folder.
     _process: Process,
     folder: TempDir,
@@ -28,7 +28,7 @@ struct Machine {
 
 impl Machine {
     /// Starts it there, below the program `limits` where there is one.
-    fn start(network: &Network, limits: &[&str]) -> Self {
+    pub(crate) fn start(network: &Network, limits: &[&str]) -> Self {
         let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
         let within = network.enter(MACHINES[0]);
         let limited: Vec<OsString> = within
@@ -62,7 +62,7 @@ impl Machine {
 
     /// What one check on demand sees: the outcome, and its reason's code and text.
     #[track_caller]
-    fn check(&self, flags: &[&str]) -> (String, String, String) {
+    pub(crate) fn check(&self, flags: &[&str]) -> (String, String, String) {
         let done = self
             .cli()
             .run(&[&["monitor", "check", "-o", "json"], flags].concat());

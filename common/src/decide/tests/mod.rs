@@ -22,6 +22,7 @@ mod edits;
 mod endings;
 mod enumeration;
 mod evidence;
+mod examples;
 mod flapping;
 mod invariants;
 mod manual;

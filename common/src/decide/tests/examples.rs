@@ -1,0 +1,72 @@
+//! The examples of `docs/decisions.md`.
+
+use super::*;
+use crate::duration::parse;
+
+/// The rows of each block of this sort, without its heading, as words.
+fn examples(sort: &str) -> Vec<Vec<Vec<&'static str>>> {
+    let blocks = include_str!("../../../../docs/decisions.md").split("```");
+    let rows = |block: &'static str| {
+        block
+            .lines()
+            .skip(2)
+            .map(|row| row.split_whitespace().collect())
+            .collect()
+    };
+    let found: Vec<_> = blocks
+        .filter(|block| block.starts_with(sort))
+        .map(rows)
+        .collect();
+    assert!(!found.is_empty());
+    found
+}
+
+fn told(effect: Effect) -> Option<String> {
+    let Effect::Transition(incident) = effect else {
+        return None;
+    };
+    Some(
+        match (incident.transitions.last()?.kind, incident.resolution) {
+            (_, Some(resolution)) => resolution.to_string(),
+            (TransitionKind::Opened, None) => format!("opened {}", incident.scope),
+            (kind, None) => kind.to_string(),
+        },
+    )
+}
+
+#[test]
+fn the_timelines_go_as_shown() {
+    for rows in examples("timeline") {
+        let mut world = World::up(monitor(3));
+        for row in rows {
+            let heard = row[1..4]
+                .iter()
+                .enumerate()
+                .filter(|(_, word)| **word != "-");
+            let sees: Vec<_> = heard
+                .map(|(r, word)| (r, if *word == "up" { Outcome::Up } else { down() }))
+                .collect();
+            world.pass_seeing_from(parse(row[0]).unwrap(), &sees);
+            let told: Vec<_> = world.effects.drain(..).filter_map(told).collect();
+            assert_eq!(
+                (world.status().as_str(), told.join(", ")),
+                (row[4], row[5..].join(" ")),
+                "{row:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_bounds_are_as_shown() {
+    for row in examples("bounds").concat() {
+        let mut spec = monitor(row[3].parse().unwrap()).spec;
+        spec.interval = parse(row[0]).unwrap();
+        spec.timeout = parse(row[1]).unwrap();
+        spec.failures = row[2].parse().unwrap();
+        assert_eq!(
+            detection_bound(&spec, row[4].parse().unwrap()),
+            parse(row[5]).unwrap()
+        );
+    }
+}

@@ -1,0 +1,217 @@
+//! Flapping, quarantine and advice, as receivers and operators meet them.
+
+use std::time::{Duration, Instant};
+
+use vigilmon_tests::cli::run_without_context;
+use vigilmon_tests::docs::blocks;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::wait;
+
+use crate::scene::{EVERY, HOOK, SOON, Scene, close, duration, options, place};
+
+#[test]
+fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
+    const HOLD: [&str; 2] = ["--flap-hold", "15s"];
+    let mut scene = Scene::start_with(|options, _| options.args(&HOLD));
+    let site = Target::start();
+    scene.watch("site", &site.url(), &[]);
+    let mut turns = Vec::new();
+    for outage in 1..=8 {
+        for (status, vote) in [(503, "down"), (200, "up")] {
+            site.behave(Behaviour::status(status));
+            turns.push(Instant::now());
+            wait::until_a_command_says("all regions see it", SOON, || {
+                let shown = scene.monitor("site");
+                shown["regions"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .all(|region| region["vote"] == vote)
+            });
+            scene.let_slots_pass(2);
+        }
+        if outage == 5 {
+            scene.up.process().kill();
+            scene.up.start_again(&options(&scene.mail).args(&HOLD));
+        }
+    }
+    let shown = scene.cli.ok(&["monitor", "show", "site"]);
+    assert!(shown.contains("flapping: up since"), "{shown}");
+
+    let end = scene
+        .receiver
+        .wait_for(HOOK, "the last end", SOON * 2, |told| {
+            told.body["data"]["incident"]["up_seconds"].is_number()
+        });
+    let messages = scene.receiver.messages(HOOK);
+    let kinds: Vec<_> = messages
+        .iter()
+        .map(|told| &told.body["data"]["transition"]["kind"])
+        .collect();
+    assert_eq!(
+        kinds,
+        [
+            "opened", "resolved", "opened", "resolved", "opened", "flapping", "resolved"
+        ]
+    );
+    assert!(end.at >= turns[15] + Duration::from_secs(15));
+    close(duration(&end), turns[15] - turns[4], EVERY * 2);
+    let up = end.body["data"]["incident"]["up_seconds"].as_f64().unwrap();
+    let truly_up = turns[5..]
+        .chunks_exact(2)
+        .map(|pair| pair[1] - pair[0])
+        .sum();
+    close(Duration::from_secs_f64(up), truly_up, EVERY * 3);
+    let mail = wait::until("the last mail", SOON, || {
+        let mut texts = scene
+            .mail
+            .messages()
+            .into_iter()
+            .filter_map(|mail| mail.text);
+        texts.find(|text| text.contains("Flapping for"))
+    });
+    assert!(
+        mail.contains("Up in between") && !mail.contains("Down for"),
+        "{mail}"
+    );
+}
+
+#[test]
+fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
+    let mut scene = Scene::start();
+    scene.cli.ok(&[
+        "route",
+        "add",
+        "all",
+        "--scope",
+        "global,regional",
+        "--to",
+        HOOK,
+    ]);
+    let sites = Target::start();
+    let place = place(&sites.url());
+    let address = place.split('/').next().unwrap();
+    let names = ["a", "b", "c", "d", "e"];
+    for name in names {
+        let quorum = if name == "e" { "all" } else { "majority" };
+        let flags = [
+            "--connect-to",
+            address,
+            "--regional-after",
+            "8s",
+            "--quorum",
+            quorum,
+        ];
+        scene.watch(name, &format!("http://{name}.example.com/"), &flags);
+    }
+
+    sites.behave_in("us-east", Behaviour::status(403));
+    let told = scene
+        .receiver
+        .wait_for(HOOK, "a quarantine", SOON, |_| true);
+    assert_eq!(told.body["data"]["reason"]["code"], "region_quarantined");
+    assert_eq!(
+        told.body["data"]["system"]["affected"],
+        serde_json::json!(names)
+    );
+    scene.restart();
+    scene.let_slots_pass(12);
+    let shown = scene.cli.ok(&["monitor", "show", "a"]);
+    assert!(shown.contains("the region is quarantined"), "{shown}");
+    assert_eq!(scene.receiver.messages(HOOK).len(), 1);
+
+    sites.behave(Behaviour::status(503));
+    assert_eq!(
+        scene.wait_for("incident.opened", "a").regions("abstaining"),
+        ["us-east"]
+    );
+    assert_eq!(
+        scene
+            .wait_for("incident.opened", "e")
+            .regions("failing")
+            .len(),
+        3
+    );
+
+    scene
+        .cli
+        .ok(&["incident", "resolve", told.incident(), "--force"]);
+    assert_eq!(scene.monitor("a")["regions"][2]["vote"], "down");
+}
+
+#[test]
+fn saving_advises_and_showing_promises_as_documented() {
+    let scene = Scene::start();
+    let site = Target::start();
+    let added = scene
+        .cli
+        .run(&["monitor", "add", "shop", "--http", &site.url()]);
+    assert_eq!(added.err, "");
+    wait::until_a_command_says("the promise", SOON, || {
+        scene
+            .cli
+            .ok(&["monitor", "show", "shop"])
+            .contains("an outage is told within 35s\n")
+    });
+    for example in blocks("decisions.md", "console")
+        .concat()
+        .split("$ vigilmon ")
+        .skip(1)
+    {
+        let (command, shown) = example.split_once('\n').unwrap();
+        let done = scene.cli.run(&command.split(' ').collect::<Vec<_>>());
+        assert_eq!(done.out, "saved shop\n");
+        assert_eq!(done.out + &done.err, shown);
+    }
+
+    let added = scene.cli.run(&[
+        "monitor",
+        "add",
+        "two",
+        "--http",
+        &site.url(),
+        "--regions",
+        "us-east,eu-west",
+    ]);
+    assert!(
+        added
+            .err
+            .starts_with("warning: two: all regions must agree"),
+        "{added:?}"
+    );
+    let file = scene.up.folder().join("monitors.yaml");
+    let monitors = ["a", "b"].map(|name| {
+        format!(
+            "- {{name: {name}, quorum: any, http: {{url: '{}'}}}}\n",
+            site.url()
+        )
+    });
+    std::fs::write(&file, format!("monitors:\n{}", monitors.concat())).unwrap();
+    let apply = || scene.cli.run(&["apply", "-f", file.to_str().unwrap()]).err;
+    let first = apply();
+    assert!(
+        first.starts_with("warning: a, b: `any` with `failures 1`"),
+        "{first}"
+    );
+    assert_eq!(apply(), "");
+}
+
+#[test]
+fn a_long_hold_and_malformed_references_are_refused_together() {
+    let folder = tempfile::tempdir().unwrap();
+    let references = "example.com,10.0.0.1:70000";
+    let done = run_without_context(
+        folder.path(),
+        &["up", "--flap-hold", "25h", "--references", references],
+    );
+    assert_eq!(done.code, 2);
+    for part in [
+        "--flap-hold: `25h` is longer than 24h",
+        "use 0s to 24h",
+        "--references: `example.com`",
+        "70000",
+    ] {
+        assert!(done.err.contains(part), "{part}: {}", done.err);
+    }
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+}

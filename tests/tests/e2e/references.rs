@@ -1,0 +1,109 @@
+//! Agents that reach nothing.
+
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::net::{TcpListener, TcpSocket};
+use vigilmon_tests::background;
+use vigilmon_tests::network::Network;
+use vigilmon_tests::target::{Behaviour, Target};
+
+use crate::ping::{MACHINES, Machine};
+use crate::scene::{HOOK, SOON, Scene};
+
+/// A port whose queue is full, so that the system ignores who connects. Once dropped, it refuses.
+fn silent_port() -> (SocketAddr, (TcpListener, TcpStream)) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let listener = background::wait_for(async { socket.listen(0).unwrap() });
+    let address = listener.local_addr().unwrap();
+    (address, (listener, TcpStream::connect(address).unwrap()))
+}
+
+#[test]
+fn a_blind_region_is_one_message_and_the_answers_that_it_gets_count() {
+    let ((reference, reference_is_silent), (silent, _is_silent)) = (silent_port(), silent_port());
+    let scene =
+        Scene::start_with(|options, _| options.args(&["--references", &reference.to_string()]));
+    let add = format!("monitor add db --tcp {silent} --every 5s --timeout 1s --regions us-east");
+    scene.cli.ok(&add.split(' ').collect::<Vec<_>>());
+    let site = Target::start();
+    scene.watch("site", &site.url(), &["--regions", "us-east"]);
+
+    let told = scene
+        .receiver
+        .wait_for(HOOK, "blindness", Duration::from_secs(70) + SOON, |_| true);
+    assert_eq!(told.kind(), "system.opened");
+    assert_eq!(told.body["data"]["reason"]["code"], "region_quarantined");
+    let summary = "US-East is blind: its references do not answer; 1 monitor is unknown";
+    assert_eq!(
+        told.body["data"]["system"],
+        json!({"about": "us-east", "summary": summary, "affected": ["db"]})
+    );
+    assert_eq!(
+        scene.monitor("db")["regions"][0]["reason"]["code"],
+        "agent_blind"
+    );
+    let doctor = scene.cli.run(&["doctor"]).out;
+    assert!(doctor.contains("the agent is blind"), "{doctor}");
+    site.behave(Behaviour::status(503));
+    scene.wait_for("incident.opened", "site");
+    assert!(scene.told("db").is_empty());
+
+    drop(reference_is_silent);
+    scene.wait_for("incident.opened", "db");
+    scene.receiver.wait_for(HOOK, "its end", SOON, |told| {
+        told.kind() == "system.resolved"
+    });
+    assert_eq!(scene.receiver.messages(HOOK).len(), 4);
+}
+
+#[test]
+fn only_references_on_the_path_of_a_check_excuse_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let network = Network::of(&MACHINES, &folder.path().join("network"));
+    // Nothing leads out of this network. In it, 10.77.0.2 refuses connections and nobody has other addresses.
+    let checks = [
+        "--tcp 10.77.0.2:80",
+        "--tcp 10.77.0.9:80",
+        "--dns example.com --server 10.77.0.9",
+        "--tcp 192.0.2.9:80",
+        "--tcp shop.example.com:80",
+    ];
+    for (references, expected) in [
+        ("10.77.0.8:1", "down blind blind blind inconclusive"),
+        (
+            "10.77.0.8:1, 10.77.0.2:1",
+            "down down down inconclusive inconclusive",
+        ),
+        (
+            "10.77.0.2:1,192.0.2.8:1",
+            "down down down blind inconclusive",
+        ),
+        (
+            "[fd00::8]:1,[2001:db8::8]:1",
+            "down down down blind inconclusive",
+        ),
+        (
+            "https://reference.example.com",
+            "down down down blind blind",
+        ),
+    ] {
+        let given = format!("VIGILMON_REFERENCES={references}");
+        let machine = Machine::start(
+            &network,
+            &["env", &given, "VIGILMON_ALLOW_NET=192.0.2.0/24"],
+        );
+        let seen = checks.map(|check| {
+            let flags: Vec<_> = check.split(' ').chain(["--timeout", "500ms"]).collect();
+            let (outcome, code, _) = machine.check(&flags);
+            if code == "agent_blind" {
+                "blind".to_owned()
+            } else {
+                outcome
+            }
+        });
+        assert_eq!(seen.join(" "), expected, "{references}");
+    }
+}
