@@ -34,7 +34,9 @@ pub enum Input<'a> {
         /// How it stands now.
         status: AgentStatus,
     },
-    /// The results from before a start were applied again. Their votes decide nothing more until they are renewed.
+/// A result from before a start. Nothing is decided until [`Self::Replayed`].
+Replay(&'a CheckResult),
+/// Those were all.
     Replayed,
     /// These regions are quarantined now, and no others.
     Quarantined(&'a [Region]),

@@ -11,7 +11,7 @@
 //!            run, vote     live? confirmed?  heard       narrows, resolves
 //!               └──► rounds: who else is asked, at once
 //! ```
-//! The inputs each have a file: results here, `summary`, `saved`, `manual`. After each,
+//! The inputs each have a file: results here, `summary`, `replay`, `saved`, `manual`. After each,
 //! `judge` counts all votes anew and takes every step that the rules allow. Nothing is decided by
 //! the order of timers and inputs: what was due is judged before the next input is looked at.
 //!
@@ -38,6 +38,7 @@ mod judge;
 mod manual;
 mod outvoted;
 mod region;
+mod replay;
 mod rounds;
 mod rules;
 mod saved;
@@ -80,7 +81,8 @@ pub struct MonitorState {
     scratch: Scratch,
     durable: Durable,
     /// What started up to here was decided on before the start; applied again, it changes nothing.
-    settled: Time,
+settled: Time,
+is_replaying: bool,
     /// What is durable changed without a transition.
     unsaved: bool,
     round: Option<Round>,
@@ -159,7 +161,7 @@ impl MonitorState {
             settled: settled(&durable).min(now),
             before_start: durable.said,
             durable,
-            unsaved: false,
+            is_replaying: false, unsaved: false,
             round: None,
             recovery: None,
             asks: 0,
@@ -215,12 +217,8 @@ impl MonitorState {
                 region,
                 status,
             } => self.agent_changed(agent, region, status, now, effects),
-            Input::Replayed => {
-                self.voters
-                    .iter_mut()
-                    .for_each(|voter| voter.renewed = false);
-                self.judge(now, effects);
-            }
+Input::Replay(result) => self.replay(result, now, effects),
+Input::Replayed => self.replayed(now, effects),
             Input::Quarantined(regions) => {
                 self.quarantined = regions.to_vec();
                 self.apply_quarantine();
@@ -333,7 +331,6 @@ impl MonitorState {
         if self.steady && up && self.voters[at].renew(started, now, window) {
             return;
         }
-        let presumed = self.presumed(at);
         let voter = &mut self.voters[at];
         let newer = voter
             .streak
@@ -351,14 +348,6 @@ impl MonitorState {
                 }
             }
             return;
-        }
-        // Results that are applied again after a start begin in the middle of a run.
-        if voter.lost.is_some()
-            && voter.vote.is_none()
-            && presumed == Vote::Down
-            && !self.durable.recovered.contains(&voter.region)
-        {
-            (voter.vote, voter.down_since) = (Some(presumed), started);
         }
         let was_down = voter.is_failing(now, window);
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);

@@ -39,7 +39,9 @@ const REGRESSIONS: &[u64] = &[
     730,  // an outage joined a round that had found nothing
     1168, // replayed votes opened an incident later
     2352, // an agent that was lost in the future kept its monitors
+    2444, // a replay ended an incident on its way
     4219, // one replayed success ended an incident
+101_119, // a replay opened one on its way
 ];
 /// What the default seeds must reach, or the oracles would judge nothing.
 const HOURS_MIN: f64 = 1000.0;

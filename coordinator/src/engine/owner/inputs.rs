@@ -27,7 +27,7 @@ impl Owner {
                 for RegionResult { result, .. } in &results {
                     let watched = self.monitors.get(&result.monitor);
                     if watched.is_some_and(|watched| result.started > watched.settled) {
-                        let _ = self.decide(result.monitor, Input::Result(result), now, out);
+                        let _ = self.decide(result.monitor, Input::Replay(result), now, out);
                     }
                 }
             }
