@@ -34,9 +34,9 @@ pub enum Input<'a> {
         /// How it stands now.
         status: AgentStatus,
     },
-/// A result from before a start. Nothing is decided until [`Self::Replayed`].
-Replay(&'a CheckResult),
-/// Those were all.
+    /// A result from before a start. Nothing is decided until [`Self::Replayed`].
+    Replay(&'a CheckResult),
+    /// Those were all.
     Replayed,
     /// These regions are quarantined now, and no others.
     Quarantined(&'a [Region]),

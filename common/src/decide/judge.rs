@@ -9,9 +9,9 @@ use crate::time::Time;
 
 impl MonitorState {
     pub(super) fn judge(&mut self, now: Time, effects: &mut Vec<Effect>) {
-if self.is_replaying {
-return;
-}
+        if self.is_replaying {
+            return;
+        }
         if self.activity == Activity::Active {
             let window = self.rules.window();
             self.voters

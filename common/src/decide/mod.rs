@@ -81,8 +81,8 @@ pub struct MonitorState {
     scratch: Scratch,
     durable: Durable,
     /// What started up to here was decided on before the start; applied again, it changes nothing.
-settled: Time,
-is_replaying: bool,
+    settled: Time,
+    is_replaying: bool,
     /// What is durable changed without a transition.
     unsaved: bool,
     round: Option<Round>,
@@ -161,7 +161,8 @@ impl MonitorState {
             settled: settled(&durable).min(now),
             before_start: durable.said,
             durable,
-            is_replaying: false, unsaved: false,
+            is_replaying: false,
+            unsaved: false,
             round: None,
             recovery: None,
             asks: 0,
@@ -217,8 +218,8 @@ impl MonitorState {
                 region,
                 status,
             } => self.agent_changed(agent, region, status, now, effects),
-Input::Replay(result) => self.replay(result, now, effects),
-Input::Replayed => self.replayed(now, effects),
+            Input::Replay(result) => self.replay(result, now, effects),
+            Input::Replayed => self.replayed(now, effects),
             Input::Quarantined(regions) => {
                 self.quarantined = regions.to_vec();
                 self.apply_quarantine();

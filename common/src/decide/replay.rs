@@ -9,26 +9,33 @@ use crate::result::CheckResult;
 use crate::time::Time;
 
 impl MonitorState {
-pub(super) fn replay(&mut self, result: &CheckResult, now: Time, effects: &mut Vec<Effect>) {
-self.is_replaying = true;
-self.wake = Time::FAR_FUTURE;
-let without_vote = self.voter_of(result.agent).filter(|&at| self.voters[at].vote.is_none());
-self.heard(result, now, effects);
-// One success in the middle of an outage is no recovery where several are wanted.
-if let Some(at) = without_vote && self.presumed(at) == Vote::Down {
-let voter = &mut self.voters[at];
-let has_recovered = self.durable.recovered.contains(&voter.region);
-if voter.vote == Some(Vote::Up) && self.rules.successes > 1 && !has_recovered {
-(voter.vote, voter.down_since, voter.renewed) = (Some(Vote::Down), result.started, false);
-}
-}
-}
+    pub(super) fn replay(&mut self, result: &CheckResult, now: Time, effects: &mut Vec<Effect>) {
+        self.is_replaying = true;
+        self.wake = Time::FAR_FUTURE;
+        let without_vote = self
+            .voter_of(result.agent)
+            .filter(|&at| self.voters[at].vote.is_none());
+        self.heard(result, now, effects);
+        // One success in the middle of an outage is no recovery where several are wanted.
+        if let Some(at) = without_vote
+            && self.presumed(at) == Vote::Down
+        {
+            let voter = &mut self.voters[at];
+            let has_recovered = self.durable.recovered.contains(&voter.region);
+            if voter.vote == Some(Vote::Up) && self.rules.successes > 1 && !has_recovered {
+                (voter.vote, voter.down_since, voter.renewed) =
+                    (Some(Vote::Down), result.started, false);
+            }
+        }
+    }
 
-pub(super) fn replayed(&mut self, now: Time, effects: &mut Vec<Effect>) {
-if std::mem::take(&mut self.is_replaying) {
-self.judge(now, effects);
-self.voters.iter_mut().for_each(|voter| voter.renewed = false);
-self.judge(now, effects);
-}
-}
+    pub(super) fn replayed(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        if std::mem::take(&mut self.is_replaying) {
+            self.judge(now, effects);
+            self.voters
+                .iter_mut()
+                .for_each(|voter| voter.renewed = false);
+            self.judge(now, effects);
+        }
+    }
 }

@@ -82,6 +82,7 @@ pub(crate) struct Owner {
     summaries: Vec<(MonitorId, StatusSummary)>,
     asked_again: HashSet<AgentId>,
     quarantined: Vec<Region>,
+    /// The epoch after a start and after a step of the clock: results of two clocks must not be replayed together.
     marked_at: Time,
     started: Time,
     steps: ClockSteps,
@@ -90,7 +91,7 @@ pub(crate) struct Owner {
 impl Owner {
     /// Starts without monitors.
     pub(crate) fn new(context: EngineContext) -> Self {
-        let marked_at = context.clock.now();
+        let started = context.clock.now();
         Self {
             steps: ClockSteps::new(Arc::clone(&context.clock)),
             context,
@@ -101,8 +102,8 @@ impl Owner {
             summaries: Vec::new(),
             asked_again: HashSet::new(),
             quarantined: Vec::new(),
-            started: marked_at,
-            marked_at,
+            started,
+            marked_at: Time::EPOCH,
         }
     }
 
@@ -204,7 +205,7 @@ impl Owner {
             return now;
         };
         tracing::warn!(by_millis, "the wall clock was set");
-        self.marked_at = self.marked_at.moved(by_millis);
+        self.marked_at = Time::EPOCH;
         self.started = self.started.moved(by_millis);
         self.timers.clear();
         for (&id, watched) in &mut self.monitors {
@@ -343,8 +344,8 @@ impl Owner {
         if !at_once && now.since(self.marked_at) < MARK_EVERY {
             return Ok(());
         }
-        self.marked_at = now;
         if let Some(no) = self.context.applied.to_store() {
+            self.marked_at = now;
             self.context
                 .stores
                 .state

@@ -32,7 +32,7 @@ use super::handle::{Answers, Handle};
 use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntime};
 use super::incidents::SharedIncidents;
 use super::janitor;
-use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage};
+use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
 use super::statuses::MonitorStatuses;
 use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
@@ -344,6 +344,8 @@ async fn replay(
         owner.send(ShardMessage::Replayed).await?;
     }
     if count > 0 {
+        // All have committed what followed, before one of them moves the mark.
+        views(senders, &context.directory, Some(&[])).await?;
         tracing::info!(
             results = count,
             "results from before the start applied again"
