@@ -27,7 +27,7 @@ impl MonitorState {
         // With `any` nothing is ever refuted; there all the others must see it up.
         let needed = usize::from(quorum.refuting().min(quorum.assigned() - 1).max(1));
         let fails = |region: &&RegionState| region.sees == Some(Vote::Down) && region.repeated;
-        let is_refuted = |region: &&RegionState| self.seen_up_after(region.down_since) >= needed;
+        let is_refuted = |region: &&RegionState| self.seen_up_meanwhile(region) >= needed;
         let outvoted = self.regions.iter().filter(fails).filter(is_refuted);
         outvoted
             .map(|region| Outvoted {
@@ -37,14 +37,18 @@ impl MonitorState {
             .collect()
     }
 
-    /// Older Up votes refute nothing: each outage has a region that sees it first.
-    fn seen_up_after(&self, at: Time) -> usize {
+    /// Regions that saw it up while that one failed. Each outage has a region that sees it first, and one that sees it last.
+    fn seen_up_meanwhile(&self, failing: &RegionState) -> usize {
         let saw_it_up = |&place: &usize| {
             let mut streaks = self
                 .voters_in(place)
                 .filter_map(|voter| voter.streak.as_ref());
             self.regions[place].sees == Some(Vote::Up)
-                && streaks.any(|streak| !streak.is_down() && streak.started > at)
+                && streaks.any(|streak| {
+                    !streak.is_down()
+                        && streak.started > failing.down_since
+                        && streak.run_started < failing.newest
+                })
         };
         (0..self.regions.len()).filter(saw_it_up).count()
     }

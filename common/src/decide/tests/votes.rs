@@ -254,3 +254,15 @@ fn an_up_result_that_only_renews_a_vote_takes_the_short_way() {
     world.hear(2, &Outcome::Up);
     assert!(!world.state.steady, "a round runs");
 }
+
+#[test]
+fn neither_the_first_nor_the_last_to_see_an_outage_is_outvoted() {
+    let mut world = World::up(monitor(3));
+    world.pass_seeing_from(secs(60), &[(0, down())]);
+    assert_eq!(world.state.outvoted(), []);
+    world.all(&down());
+    world.pass_seeing_from(secs(30), &[(1, Outcome::Up), (2, Outcome::Up)]);
+    assert_eq!(world.state.outvoted(), []);
+    world.hear(0, &down());
+    assert_eq!(world.state.outvoted()[0].region, region(0));
+}
