@@ -150,7 +150,11 @@ impl MonitorState {
         let reason: Option<Reason> = match region.vote {
             Some(_) => seen,
             None if region.abstains => {
-                Some(Reason::new(ReasonCode::RegionQuarantined, because.as_str()))
+                let sees = seen.map_or_else(|| "up".to_owned(), |reason| reason.to_string());
+                Some(Reason::new(
+                    ReasonCode::RegionQuarantined,
+                    format!("{because}; it sees: {sees}"),
+                ))
             }
             None => inconclusive().or(seen),
         };

@@ -210,6 +210,12 @@ impl Incident {
         self.ended_at.map(|end| end.since(self.started_at))
     }
 
+    /// Since when the monitor is up, while only flapping keeps the incident as it is.
+    #[must_use]
+    pub fn up_since(&self) -> Option<Time> {
+        self.up_spans.since.filter(|_| self.is_open())
+    }
+
     /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
     #[must_use]
     pub fn up_duration(&self) -> Option<Duration> {

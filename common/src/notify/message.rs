@@ -63,7 +63,7 @@ impl Message {
         let mut message = match (&data.warning, &data.incident, &data.transition) {
             (Some(warning), _, _) => of_warning(data, warning, body.timestamp),
             (None, Some(incident), Some(transition)) => match (&data.system, &data.heartbeat) {
-                (Some(system), _) => of_system(system, incident),
+                (Some(system), _) => of_system(system, incident, transition),
                 (None, Some(heartbeat)) => {
                     of_heartbeat(data, heartbeat, incident, transition, body.timestamp)
                 }
@@ -145,12 +145,16 @@ fn of_test(at: Time) -> Message {
     message
 }
 
-fn of_system(system: &SystemPart, incident: &IncidentPart) -> Message {
+fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &TransitionPart) -> Message {
     let mut message = match incident.duration_seconds {
         None => Message::new(Marker::Red, format!("SYSTEM: {}", system.summary)),
         Some(lasted) => {
-            let title = format!("SYSTEM RESOLVED: {}", system.summary);
-            let mut message = Message::new(Marker::Green, title);
+            let (marker, word) = match incident.resolution.as_deref() {
+                Some("forced") => (Marker::Grey, "CLOSED"),
+                _ => (Marker::Green, "RESOLVED"),
+            };
+            let mut message = Message::new(marker, format!("SYSTEM {word}: {}", system.summary));
+            message.say("By", transition.by.clone().unwrap_or_default());
             message.say("Lasted", span(lasted.0));
             message
         }

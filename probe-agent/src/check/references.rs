@@ -214,7 +214,8 @@ impl WithReferences {
         if let Some(&path) = silent.first() {
             checked.outcome = Outcome::Inconclusive(path.blind());
             if self.tests().blind.insert(path) {
-                tracing::warn!(reason = %path.blind(), "no reference answers");
+                let references: Vec<_> = self.references.iter().map(HostPort::to_string).collect();
+                tracing::warn!(reason = %path.blind(), ?references, "no reference answers");
             }
         }
     }

@@ -50,6 +50,7 @@ pub fn incident_to_wire(
         end_time: incident.ended_at.map(timestamp),
         resolve_time: incident.resolved_at.map(timestamp),
         duration: incident.duration().map(duration),
+        up_since: incident.up_since().map(timestamp),
         up_duration: incident.up_duration().map(duration),
         resolution: incident
             .resolution

@@ -37,6 +37,19 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
     }
     let shown = scene.cli.ok(&["monitor", "show", "site"]);
     assert!(shown.contains("flapping: up since"), "{shown}");
+    assert!(
+        scene
+            .cli
+            .ok(&["monitor", "list"])
+            .contains("3 up, flapping")
+    );
+    let open = scene.monitor("site")["incident"].clone();
+    assert!(
+        scene
+            .cli
+            .ok(&["incident", "show", open.as_str().unwrap()])
+            .contains("flapping  up since")
+    );
 
     let end = scene
         .receiver
@@ -137,6 +150,7 @@ fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
         .cli
         .ok(&["incident", "resolve", told.incident(), "--force"]);
     assert_eq!(scene.monitor("a")["regions"][2]["vote"], "down");
+    scene.wait_for_mail("SYSTEM CLOSED: ", "US-East is quarantined");
 }
 
 #[test]

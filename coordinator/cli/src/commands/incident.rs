@@ -253,6 +253,12 @@ fn show(incident: &v1::Incident) -> Vec<String> {
         "  started   {} UTC",
         format::time_text(incident.start_time.as_ref())
     ));
+    if let Some(since) = &incident.up_since {
+        lines.push(format!(
+            "  flapping  up since {} UTC",
+            format::time_text(Some(since))
+        ));
+    }
     if incident.end_time.is_some() {
         lines.push(format!(
             "  ended     {} UTC",

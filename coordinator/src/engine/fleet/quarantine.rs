@@ -33,7 +33,7 @@ impl Fleet {
             match effect {
                 Effect::Quarantined(names) => {
                     let summary = format!(
-                        "{shown} is quarantined: {} monitors fail there that the other regions see up",
+                        "{shown} is quarantined: {} monitors failed there that the other regions saw up",
                         names.len()
                     );
                     self.save_quarantine(cause(summary, names, now), vec![region.clone()], now)

@@ -9,7 +9,7 @@ use url::{Host, Url};
 use vigilmon_common::cluster::{Concern, Identity};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::session::assignment::RejectWhy;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -171,10 +171,17 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
         return vec![warn(format!("{name} is gone for {gone}"), &remedy)];
     }
     let faults = agent.health.iter().flat_map(|health| &health.faults);
-    let remedy = "look at its log; it abstains meanwhile";
-    let mut found: Vec<_> = faults
-        .map(|fault| warn(format!("{name}: {} {}", fault.code, fault.text), remedy))
-        .collect();
+    let finding = |fault: &Reason| match fault.code {
+        ReasonCode::AgentBlind => warn(
+            format!("{name}: {fault}"),
+            "check its network and its --references; silent targets raise no alarm meanwhile",
+        ),
+        code => warn(
+            format!("{name}: {code} {}", fault.text),
+            "look at its log; it abstains meanwhile",
+        ),
+    };
+    let mut found: Vec<_> = faults.map(finding).collect();
     let denied = agent
         .rejected
         .iter()

@@ -91,6 +91,12 @@ pub(super) fn row(monitor: &v1::Monitor) -> [String; 5] {
         .into_iter()
         .filter(|vote| count(vote) > 0)
         .map(|vote| format!("{} {vote}", count(vote)))
+        .chain(
+            state
+                .reason
+                .starts_with("flapping")
+                .then(|| "flapping".to_owned()),
+        )
         .collect();
     [
         monitor.name.clone(),
