@@ -62,6 +62,8 @@ impl Cluster {
             ])
             .args(&["--metrics", &format!("127.0.0.1:{}", self.metrics[node])])
             .env("VIGILMON_PUBLIC_URL", "http://vigilmon.test")
+            // Tests break one site again and again, and count its incidents.
+            .args(&["--flap-hold", "0s"])
     }
 
     /// Starts one again, after it has ended.

@@ -20,6 +20,7 @@ const START_WITHIN: Duration = Duration::from_secs(60);
 const STOP_WITHIN: Duration = Duration::from_secs(15);
 
 /// How to start it.
+#[derive(Clone)]
 pub struct Options {
     program: String,
     arguments: Vec<String>,

@@ -228,10 +228,12 @@ fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
     let (target, armed) = (Target::start(), scene.up.folder().join("armed"));
     scene.watch("site", &target.url(), &[]);
     for (round, point) in points.into_iter().enumerate() {
-        let options = crate::scene::options(&scene.mail);
-        scene
-            .up
-            .start_again(&options.fault(&format!("{point}@{}", armed.display())));
+        let options = crate::scene::options(&scene.mail).args(&["--flap-hold", "0s"]);
+        scene.up.start_again(
+            &options
+                .clone()
+                .fault(&format!("{point}@{}", armed.display())),
+        );
         scene.cli.ok(&words("maintenance add work --for 1h"));
         target.behave(Behaviour::status(503));
         scene.wait_for_status("site", "down");
@@ -241,7 +243,7 @@ fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
         let _may_die = scene.cli.run(&words("maintenance remove work"));
         scene.up.process().wait(SOON);
         fs::remove_file(&armed).unwrap();
-        scene.restart();
+        scene.up.start_again(&options);
         let _may_be_done = scene.cli.run(&words("maintenance remove work"));
         wait::until_true(point, SOON, || scene.told("site").len() > 2 * round);
         target.behave(Behaviour::well());
