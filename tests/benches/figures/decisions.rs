@@ -8,7 +8,7 @@ use vigilmon_common::decide::{AgentStatus, Durable, Input, MonitorState};
 use vigilmon_common::id::{AgentId, Epoch, MonitorId};
 use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::result::{CheckResult, Phases, Run};
+use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::result::{result_from_wire, result_to_wire};
 use vigilmon_proto::v1;
@@ -91,7 +91,15 @@ fn measure(name: &str, outcome: &Outcome) {
                 first_byte: Some(TOOK / 2),
                 ..Phases::default()
             },
-            observation: None,
+            // The least that an agent sends with a failure: no excerpt of a body.
+            observation: outcome.is_down().then(|| {
+                Box::new(Observation {
+                    status_code: Some(503),
+                    address: "192.0.2.10:443".to_owned(),
+                    assertions: vec!["status 2xx: failed, was 503".to_owned()],
+                    ..Observation::default()
+                })
+            }),
             certificate: None,
         };
         let bytes = bytes::Bytes::from(result_to_wire(&result, now).encode_to_vec());
