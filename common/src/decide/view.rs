@@ -150,7 +150,11 @@ impl MonitorState {
         let reason: Option<Reason> = match region.vote {
             Some(_) => seen,
             None if region.abstains => {
-                let sees = seen.map_or_else(|| "up".to_owned(), |reason| reason.to_string());
+                let sees = match (region.sees, seen) {
+                    (None, _) => "nothing".to_owned(),
+                    (Some(_), None) => "up".to_owned(),
+                    (Some(_), Some(reason)) => reason.to_string(),
+                };
                 Some(Reason::new(
                     ReasonCode::RegionQuarantined,
                     format!("{because}; it sees: {sees}"),

@@ -266,3 +266,17 @@ fn neither_the_first_nor_the_last_to_see_an_outage_is_outvoted() {
     world.hear(0, &down());
     assert_eq!(world.state.outvoted()[0].region, region(0));
 }
+
+#[test]
+fn a_quarantined_region_without_a_fresh_result_is_not_said_to_see_it_up() {
+    let mut world = World::up(monitor(3));
+    world.on(Input::Quarantined(&[region(0)])).unwrap();
+    for sees in ["up", "nothing"] {
+        let reason = world.state.view(world.now).regions.remove(0).reason;
+        assert_eq!(
+            reason.unwrap().text,
+            format!("the region is quarantined; it sees: {sees}")
+        );
+        world.pass(secs(300));
+    }
+}
