@@ -238,19 +238,24 @@ impl RegionState {
             .calm_since
             .is_some_and(|since| now >= since + limits.end_after);
         let blind_for = self.blind_since.map(|since| now.saturating_sub(since));
-        let begins = has_room && fail_together(&mut seen, limits);
-        let names = seen.failures.iter().map(|one| one.name.to_owned());
+        let may_begin = has_room && matches!(self.trust, Trust::Trusted | Trust::Blind);
+        let begins = may_begin && fail_together(&mut seen, limits);
+        let names = seen.failures.iter().map(|one| one.name);
         let (trust, effect) = match (&mut self.trust, blind_for) {
             (Trust::Dismissed, _) if is_calm => (Trust::Trusted, None),
             (Trust::Quarantined { listed }, _) if has_room && !is_over => {
                 // The list only grows: the last message says what the incident was about.
                 let before = listed.len();
-                listed.extend(names);
+                for name in names {
+                    if !listed.contains(name) {
+                        listed.insert(name.to_owned());
+                    }
+                }
                 return (listed.len() > before)
                     .then(|| Effect::Quarantined(listed.iter().cloned().collect()));
             }
-            (Trust::Trusted | Trust::Blind, _) if begins => {
-                let listed: BTreeSet<String> = names.collect();
+            _ if begins => {
+                let listed: BTreeSet<String> = names.map(str::to_owned).collect();
                 let effect = Effect::Quarantined(listed.iter().cloned().collect());
                 (Trust::Quarantined { listed }, Some(effect))
             }
