@@ -36,7 +36,7 @@ pub enum Input<'a> {
     },
     /// A result from before a start. Nothing is decided until [`Self::Replayed`].
     Replay(&'a CheckResult),
-    /// Those were all.
+    /// The last [`Self::Replay`] has come: decide on them.
     Replayed,
     /// These regions are quarantined now, and no others.
     Quarantined(&'a [Region]),

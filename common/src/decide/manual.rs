@@ -57,7 +57,7 @@ impl MonitorState {
             self.durable.muted_until_not_down =
                 incident.scope == Scope::Global && !self.is_not_down();
         }
-        // Where it is open for flapping alone, people spare it the wait.
+        // Resolving during the flap hold only skips the wait: the monitor has recovered.
         let is_well = self.all_up() && self.named_all(|region| region.recovered);
         let (resolution, ended_at) = match is_well {
             true => (Resolution::Recovered, self.up_since(now)),

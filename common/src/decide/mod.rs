@@ -180,6 +180,7 @@ impl MonitorState {
             .durable
             .said
             .get_or_insert(Said { status, since: now });
+        // The clock may have been set back since these were stored.
         let Durable {
             flapping,
             incidents,

@@ -26,7 +26,7 @@ pub(super) struct RegionState {
     pub(super) name: Region,
     /// What its agents make of it; its vote, unless it `abstains`.
     pub(super) sees: Option<Vote>,
-    /// For a quarantine.
+    /// It is quarantined, and the other regions can make the quorum.
     pub(super) abstains: bool,
     pub(super) vote: Option<Vote>,
     pub(super) live: bool,

@@ -1,7 +1,7 @@
 //! Results from before a start, which are applied again because a crash may have left them undecided.
 //!
-//! They are the last half minute without what came before, so the states that they pass through never were. Only
-//! where they end is judged, once; after that their votes decide nothing until they are renewed.
+//! The votes from before them are missing, so judging after each would see quorums that never existed. The monitor
+//! is judged once, after the last; from then on their votes decide nothing until they are renewed.
 
 use super::voter::Vote;
 use super::{Effect, MonitorState};

@@ -82,7 +82,8 @@ pub(crate) struct Owner {
     summaries: Vec<(MonitorId, StatusSummary)>,
     asked_again: HashSet<AgentId>,
     quarantined: Vec<Region>,
-    /// The epoch after a start and after a step of the clock: results of two clocks must not be replayed together.
+    /// When the mark of applied results was last stored. Zero after a start or a clock step, so that it is stored
+    /// at once: results dated by two clocks must not be replayed together.
     marked_at: Time,
     started: Time,
     steps: ClockSteps,

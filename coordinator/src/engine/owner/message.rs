@@ -26,7 +26,7 @@ pub(crate) enum ShardMessage {
     },
     /// Results that were stored before a start and are applied again.
     Replay(Vec<RegionResult>),
-    /// Those were all.
+    /// The last [`Self::Replay`] has come.
     Replayed,
     /// An agent's vote summary.
     Summary {
