@@ -23,8 +23,11 @@ pub struct IncidentLog {
 pub enum ActionKind {
     /// Takes it, with a note.
     Acknowledge(String),
-    /// Closes it; `true` although it is still down.
-    Resolve(bool),
+    /// Closes it.
+    Resolve {
+        /// Although it is still down.
+        force: bool,
+    },
     /// Says something about it.
     Comment(String),
 }
@@ -35,7 +38,7 @@ impl ActionKind {
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Acknowledge(_) => "incident.acknowledge",
-            Self::Resolve(_) => "incident.resolve",
+            Self::Resolve { .. } => "incident.resolve",
             Self::Comment(_) => "incident.comment",
         }
     }
@@ -136,7 +139,7 @@ impl IncidentLog {
                 (TransitionKind::Acknowledged, note)
             }
             ActionKind::Comment(note) => (TransitionKind::Commented, note),
-            ActionKind::Resolve(_) => {
+            ActionKind::Resolve { .. } => {
                 return self.close(Resolution::Forced, now, Author::of(by, ""), None, now);
             }
         };

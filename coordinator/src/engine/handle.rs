@@ -244,7 +244,7 @@ impl Handle {
         id: IncidentId,
         force: bool,
     ) -> Result<Incident, CommandError> {
-        self.action(by, id, ActionKind::Resolve(force)).await
+        self.action(by, id, ActionKind::Resolve { force }).await
     }
 
     /// Somebody says something about an incident.

@@ -184,7 +184,10 @@ fn a_second_agent_in_a_region_that_is_down_makes_it_turn_down_no_second_time() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(1200), &[down(), Outcome::Up, Outcome::Up]);
     world
-        .on(Input::Action("ann".to_owned(), ActionKind::Resolve(true)))
+        .on(Input::Action(
+            "ann".to_owned(),
+            ActionKind::Resolve { force: true },
+        ))
         .unwrap();
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
     world.hear_agent(agent(0, 1), &down());

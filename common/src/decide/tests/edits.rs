@@ -232,7 +232,10 @@ fn what_was_closed_by_hand_is_forgotten_with_a_new_meaning_or_a_pause() {
     for edit in edits {
         let mut world = is_down();
         world
-            .on(Input::Action("ann".into(), ActionKind::Resolve(true)))
+            .on(Input::Action(
+                "ann".into(),
+                ActionKind::Resolve { force: true },
+            ))
             .unwrap();
         world.effects.clear();
         world.save(edit);

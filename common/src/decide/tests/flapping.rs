@@ -89,7 +89,7 @@ fn a_third_outage_of_more_than_an_hour_ends_at_once() {
 #[test]
 fn resolved_by_hand_during_the_hold_it_has_recovered() {
     let mut world = flapping();
-    let resolve = Input::Action("ann".to_owned(), ActionKind::Resolve(false));
+    let resolve = Input::Action("ann".to_owned(), ActionKind::Resolve { force: false });
     world.on(resolve).unwrap();
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Recovered));

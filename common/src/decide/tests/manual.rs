@@ -5,7 +5,7 @@ use super::*;
 const UP: Outcome = Outcome::Up;
 
 fn resolve(force: bool) -> Input<'static> {
-    Input::Action("ann".to_owned(), ActionKind::Resolve(force))
+    Input::Action("ann".to_owned(), ActionKind::Resolve { force })
 }
 
 fn is_down() -> World {

@@ -98,8 +98,16 @@ fn give(world: &mut World, event: Event) -> bool {
             world.save(|monitor| monitor.spec.regions = vec![region(2), region(3)]);
         }
         Event::Removed => world.on(Input::Removed).unwrap(),
-        Event::Resolve => return world.on(by_hand(ActionKind::Resolve(false))).is_err(),
-        Event::Force => return world.on(by_hand(ActionKind::Resolve(true))).is_err(),
+        Event::Resolve => {
+            return world
+                .on(by_hand(ActionKind::Resolve { force: false }))
+                .is_err();
+        }
+        Event::Force => {
+            return world
+                .on(by_hand(ActionKind::Resolve { force: true }))
+                .is_err();
+        }
         Event::Acknowledge => return world.on(by_hand(ActionKind::Acknowledge(note))).is_err(),
         Event::Comment => return world.on(by_hand(ActionKind::Comment(note))).is_err(),
         Event::Tick => world.on(Input::Tick).unwrap(),

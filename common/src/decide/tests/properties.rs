@@ -126,7 +126,10 @@ fn apply(world: &mut World, event: &Event, as_region: &[usize]) {
         }
         Event::Pass { millis } => world.pass(Duration::from_millis(millis)),
         Event::Resolve { force } => {
-            let _ = world.on(Input::Action("ann".to_owned(), ActionKind::Resolve(force)));
+            let _ = world.on(Input::Action(
+                "ann".to_owned(),
+                ActionKind::Resolve { force },
+            ));
         }
         Event::Restart => {
             let said = std::mem::take(&mut world.effects);

@@ -69,7 +69,10 @@ fn an_incident_never_starts_before_the_previous_one_ended() {
         world.hear(r, &down());
     }
     world
-        .on(Input::Action("ann".into(), ActionKind::Resolve(true)))
+        .on(Input::Action(
+            "ann".into(),
+            ActionKind::Resolve { force: true },
+        ))
         .unwrap();
     let ended = world.last_incident().ended_at.unwrap();
     assert_eq!(ended, world.now);

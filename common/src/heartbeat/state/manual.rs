@@ -18,7 +18,7 @@ impl HeartbeatState {
         now: Time,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        if let ActionKind::Resolve(force) = action {
+        if let ActionKind::Resolve { force } = action {
             return self.resolve(by, force, now, effects);
         }
         let changed = self.durable.incidents.act(by, action, now);

@@ -14,7 +14,10 @@ fn missed() -> World {
 }
 
 fn resolve(world: &mut World, force: bool) -> Result<(), Refusal> {
-    world.put(Input::Action("ada".to_owned(), ActionKind::Resolve(force)))
+    world.put(Input::Action(
+        "ada".to_owned(),
+        ActionKind::Resolve { force },
+    ))
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn apply(world: &mut World, event: &Event, restarts: bool) {
         }
         Event::Resolve => {
             let (by, force) = ("ada".to_owned(), true);
-            let _ = world.put(Input::Action(by, ActionKind::Resolve(force)));
+            let _ = world.put(Input::Action(by, ActionKind::Resolve { force }));
         }
         Event::Acknowledge => {
             let (by, note) = ("ada".to_owned(), String::new());

@@ -212,7 +212,7 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
             if by_hand {
                 let (by, force) = ("ada".to_owned(), true);
                 world
-                    .put(Input::Action(by, ActionKind::Resolve(force)))
+                    .put(Input::Action(by, ActionKind::Resolve { force }))
                     .unwrap();
                 assert_eq!(world.status(), Up);
                 world.put(Input::Tick).unwrap();

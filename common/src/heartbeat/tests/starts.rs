@@ -196,7 +196,7 @@ fn after_a_close_by_hand_one_start_counts_and_the_next_does_not() {
     }
     let (by, force) = ("ada".to_owned(), true);
     world
-        .put(Input::Action(by, ActionKind::Resolve(force)))
+        .put(Input::Action(by, ActionKind::Resolve { force }))
         .unwrap();
     world.pass(hours(5));
     assert_eq!(world.status(), Late, "closed by hand");

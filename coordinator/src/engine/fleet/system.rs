@@ -206,7 +206,7 @@ impl Fleet {
             open.is_some_and(|open| open.id == id)
         };
         let incidents = self.system.values_mut().find(is_it);
-        if let (ActionKind::Resolve(false), Some(open)) =
+        if let (ActionKind::Resolve { force: false }, Some(open)) =
             (&what, incidents.as_ref().and_then(|one| one.open.as_ref()))
         {
             return Err(CommandError::Refused {

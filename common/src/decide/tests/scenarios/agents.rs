@@ -301,7 +301,7 @@ impl Sim {
             14 => self.restart(),
             15 => {
                 let force = self.dice.one_in(2);
-                self.give(Input::Action(by, ActionKind::Resolve(force)));
+                self.give(Input::Action(by, ActionKind::Resolve { force }));
             }
             16 => self.give(Input::Action(by, ActionKind::Acknowledge(String::new()))),
             17 => {
