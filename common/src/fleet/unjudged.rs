@@ -38,6 +38,14 @@ pub fn lacks_agents(view: &View, has_agent: impl Fn(&Region) -> bool) -> bool {
         && view.regions.iter().filter(could).count() >= usize::from(view.required)
 }
 
+/// Whether blindness is why a region has no vote on a monitor.
+#[must_use]
+pub fn is_blind_in(view: &View, region: &Region) -> bool {
+    let here = view.regions.iter().find(|r| r.region == *region);
+    here.and_then(|r| r.reason.as_ref())
+        .is_some_and(|reason| reason.code == ReasonCode::AgentBlind)
+}
+
 /// Says at the region of an agent that cannot check a monitor why there is no vote.
 pub fn note_reject(view: &mut View, region: &Region, reject: &Reject) {
     let mut regions = view.regions.iter_mut();
@@ -305,6 +313,18 @@ mod tests {
         let found = find(|_| true).unwrap();
         assert_eq!(found.reason, "the resolver does not answer");
         assert_eq!(found.told_after, TOLD_AFTER);
+    }
+
+    #[test]
+    fn blindness_explains_no_vote_that_is_missing_for_another_reason() {
+        let silent = |id, code| region(id, Standing::Abstaining, Some(Reason::new(code, "")));
+        let view = unknown(vec![
+            silent("ap-south", ReasonCode::AgentBlind),
+            silent("eu-west", ReasonCode::AddressDenied),
+            region("us-east", Standing::Abstaining, None),
+        ]);
+        let blind = view.regions.iter().map(|r| is_blind_in(&view, &r.region));
+        assert_eq!(blind.collect::<Vec<_>>(), [true, false, false]);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::decide::{Status, View};
 use vigilmon_common::fleet::system::cause_key;
-use vigilmon_common::fleet::unjudged::{ABOUT, Report, Unjudged};
+use vigilmon_common::fleet::unjudged::{ABOUT, Report, Unjudged, is_blind_in};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
@@ -49,10 +49,11 @@ impl Fleet {
         let views = self.views(Some(&unknown)).await?;
         let directory = self.directory.read();
         let with_agents = directory.regions_with_agents(now);
-        // What a blind or quarantined region leaves unknown, its own incident explains.
-        let has_agent =
-            |region: &Region| with_agents.contains(region) && !self.quarantine.is_told(region);
         let found = views.iter().filter_map(|(&id, view)| {
+            // What blindness leaves unknown, the region's own incident explains.
+            let is_explained =
+                |region: &Region| self.quarantine.is_told(region) && is_blind_in(view, region);
+            let has_agent = |region: &Region| with_agents.contains(region) && !is_explained(region);
             let spec = &directory.monitor_by_id(id)?.spec;
             let one = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent)?;
             Some((id, one))
