@@ -202,8 +202,9 @@ fn show(seed: u64, with_trace: bool) -> bool {
 }
 
 fn catch_all_mutants(seeds: &[u64]) -> bool {
-    let caught = in_parallel(MUTANTS, |&(_, mutant, promise)| {
-        seeds.iter().find_map(|&seed| {
+    let caught = in_parallel(MUTANTS, |&(_, mutant, promise, first)| {
+        let (earlier, later) = seeds.split_at(seeds.partition_point(|&seed| seed < first));
+        later.iter().chain(earlier).find_map(|&seed| {
             let violation = run(seed, Some(mutant))
                 .violation
                 .filter(|it| it.promise.contains(promise))?;
