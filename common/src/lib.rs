@@ -22,6 +22,7 @@ pub mod monitor;
 pub mod name;
 pub mod notify;
 pub mod outcome;
+pub mod plural;
 pub mod problem;
 pub mod public_url;
 pub mod quorum;
