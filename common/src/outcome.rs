@@ -295,7 +295,7 @@ mod tests {
 
     #[test]
     fn every_reason_code_is_explained_once_to_users() {
-        let page = include_str!("../../docs/checks.md");
+        let page = include_str!("../../docs/monitoring/check-types.md");
         let (_, reasons) = page.split_once("\n## Reasons\n").unwrap();
         let rows = reasons.lines().filter_map(|line| line.strip_prefix("| `"));
         let first_cells = rows.filter_map(|row| row.split(" |").next());

@@ -247,7 +247,7 @@ fn the_page_on_channels_does_what_it_says() {
     let reader = Reader::new();
     reader.link(&scene.up.data(), "vigilmon-data");
     let mut printed = String::new();
-    for lines in blocks("channels.md", "sh") {
+    for lines in blocks("alerting/channels.md", "sh") {
         let lines = lines
             .replace(
                 "https://hooks.slack.com/services/T000/B000/XXXX",

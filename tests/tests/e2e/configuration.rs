@@ -84,7 +84,7 @@ fn the_examples_of_the_documentation_are_applied_and_change_nothing_twice() {
         .iter()
         .fold(cli, |cli, (name, value)| cli.env(name, value));
     write(&up, "schema.json", &cli.ok(&["schema"]));
-    let examples = examples("configuration.md");
+    let examples = examples("operations/configuration-as-code.md");
     assert!(examples.len() >= 3);
     for (n, example) in examples.iter().enumerate() {
         let file = format!("{n}.yaml");

@@ -167,7 +167,7 @@ fn saving_advises_and_showing_promises_as_documented() {
             .ok(&["monitor", "show", "shop"])
             .contains("an outage is told within 35s\n")
     });
-    for example in blocks("decisions.md", "console")
+    for example in blocks("monitoring/quorum-and-incidents.md", "console")
         .concat()
         .split("$ vigilmon ")
         .skip(1)

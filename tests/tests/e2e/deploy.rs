@@ -128,7 +128,7 @@ fn systemd_takes_the_units_and_calls_them_well_shut_in() {
 
 #[test]
 fn the_page_for_operators_names_files_that_there_are_and_flags_that_are_known() {
-    let page = read("docs/deploy.md");
+    let page = read("docs/operations/deployment.md");
     let known = help("vigilmon-coordinator") + &help("vigilmon-agent") + &help("vigilmon");
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || "_-./".contains(c);
     for word in page.split(|c| !is_of_word(c)) {

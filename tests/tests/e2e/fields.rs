@@ -14,7 +14,7 @@ use vigilmon_tests::wait;
 
 use crate::scene::{HOOK, SOON, Scene};
 
-const PAGE: &str = "cli.md";
+const PAGE: &str = "reference/json-output.md";
 /// Types that are no objects.
 const PLAIN: [&str; 5] = ["text", "number", "bool", "time", "map"];
 

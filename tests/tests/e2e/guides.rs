@@ -24,7 +24,7 @@ fn the_page_on_litestar_does_what_it_says() {
 }
 
 fn follow(name: &str, start: fn(&Databases) -> Application) {
-    let page = format!("monitoring-apps/{name}.md");
+    let page = format!("getting-started/{name}.md");
     its_code_runs(name, &page);
     let databases = Databases::start();
     let application = start(&databases);

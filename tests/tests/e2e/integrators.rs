@@ -8,8 +8,8 @@ use vigilmon_tests::{programs, wait};
 
 use crate::scene::{SOON, Scene};
 
-const PYTHON: &str = "integrations/grpc-python.md";
-const GRPCURL: &str = "integrations/grpcurl.md";
+const PYTHON: &str = "reference/grpc-python.md";
+const GRPCURL: &str = "reference/grpc.md";
 const WELL: &str = r#"{"status": "ok"}"#;
 
 /// A reader who has built the client of the page.

@@ -22,7 +22,7 @@ fn shipped(name: &str) -> String {
     fs::read_to_string(&file).unwrap_or_else(|e| panic!("{}: {e}", file.display()))
 }
 
-/// The machine of the coordinator, installed as `docs/deploy.md` says; only the data are elsewhere.
+/// The machine of the coordinator, installed as `docs/operations/deployment.md` says; only the data are elsewhere.
 struct Coordinator {
     folder: TempDir,
     within: Vec<OsString>,
@@ -64,7 +64,7 @@ impl Coordinator {
     }
 }
 
-/// An agent on the machine of its region, installed as `docs/deploy.md` says.
+/// An agent on the machine of its region, installed as `docs/operations/deployment.md` says.
 struct Agent {
     process: Process,
     _folder: TempDir,

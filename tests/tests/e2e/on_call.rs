@@ -1,4 +1,4 @@
-//! Reminders, drills and the watcher outside, as `docs/alerting.md` sets them up.
+//! Reminders, drills and the watcher outside, as `docs/alerting/on-call.md` sets them up.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ fn the_manual_leads_to_a_drill_that_reaches_everybody_or_fails() {
     let [site, team, phone] = [(); 3].map(|()| Target::start());
     team.behave(Behaviour::body("ok"));
     reader.link(&up.data(), "vigilmon-data");
-    let lines = docs::blocks("alerting.md", "sh")
+    let lines = docs::blocks("alerting/on-call.md", "sh")
         .concat()
         .replace("https://api.example.com/health", &site.url())
         .replace(

@@ -166,7 +166,7 @@ fn nginx_keeps_the_page_for_a_crowd_and_soon_has_the_next_one() {
         &up,
         "status_pages:\n  - {name: acme, title: Acme, monitors: [demo-api]}\n",
     );
-    let blocks = docs::blocks("status-pages.md", "nginx");
+    let blocks = docs::blocks("web-ui/status-pages.md", "nginx");
     let [cache, location] = blocks.as_slice() else {
         panic!("other blocks than expected: {blocks:#?}");
     };

@@ -13,7 +13,7 @@ use crate::scene::{SOON, Scene};
 use crate::secrets::clean_folder;
 use crate::visit::Visit;
 
-const PAGE: &str = "integrations/templates.md";
+const PAGE: &str = "alerting/templates.md";
 const ALERTMANAGER: &str = "global: {resolve_timeout: 3s}
 route: {receiver: nobody}
 receivers: [{name: nobody}]";

@@ -15,7 +15,7 @@ use vigilmon_tests::{background, ports, wait};
 
 use crate::scene::{HOOK, SOON, Scene};
 
-const PAGE: &str = "integrations/webhooks.md";
+const PAGE: &str = "reference/webhooks.md";
 const OTHER_SECRET: &str = "whsec_YW5vdGhlciBzZWNyZXQgb2YgdGhlIHRlc3RzLCBsb25n";
 
 /// A program of the page that receives.
@@ -86,7 +86,7 @@ fn a_receiver_in_python_gets_what_vigilmon_sends_also_while_its_secret_is_replac
     target.behave(Behaviour::status(503));
     receiving.wait_for("incident.opened site");
 
-    let prepared = blocks("integrations/grpcurl.md", "sh").remove(0);
+    let prepared = blocks("reference/grpc.md", "sh").remove(0);
     let prepared = prepared.replace("127.0.0.1:8441", &scene.up.grpc());
     let replaced = lines
         .next()

@@ -1,4 +1,4 @@
-//! The simulator: tries to make the engine that ships decide wrongly. See `docs/simulator.md`.
+//! The simulator: tries to make the engine that ships decide wrongly. See `docs/development/simulator.md`.
 
 mod agent;
 mod coordinator;

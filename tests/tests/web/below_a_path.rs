@@ -59,7 +59,7 @@ impl Scene {
 /// The two ways of the documentation, with the path passed on and with it cut off, each beside what it
 /// says of pings.
 fn ways() -> [String; 2] {
-    let blocks = docs::blocks("deploy.md", "nginx");
+    let blocks = docs::blocks("operations/deployment.md", "nginx");
     let [whole, cut_off, pings] = blocks.as_slice() else {
         panic!("other blocks than expected: {blocks:#?}");
     };

@@ -1,11 +1,11 @@
-//! The examples of `docs/decisions.md`.
+//! The examples of `docs/monitoring/quorum-and-incidents.md`.
 
 use super::*;
 use crate::duration::parse;
 
 /// The rows of each block of this sort, without its heading, as words.
 fn examples(sort: &str) -> Vec<Vec<Vec<&'static str>>> {
-    let blocks = include_str!("../../../../docs/decisions.md").split("```");
+    let blocks = include_str!("../../../../docs/monitoring/quorum-and-incidents.md").split("```");
     let rows = |block: &'static str| {
         block
             .lines()

@@ -263,7 +263,7 @@ fn a_body_that_is_a_log_stays_one() {
 
 #[test]
 fn the_manual_names_every_parameter_and_every_word() {
-    let manual = include_str!("../../../../docs/heartbeats.md");
+    let manual = include_str!("../../../../docs/monitoring/heartbeats.md");
     let section = manual.split("### Coming from another monitor").nth(1);
     let table = section.unwrap().split("| from |").next().unwrap();
     let rows = |means: &str| -> String {

@@ -437,7 +437,7 @@ fn every_flag_has_its_key() {
 
 #[test]
 fn every_key_is_documented() {
-    let page = include_str!("../../../../docs/configuration.md");
+    let page = include_str!("../../../../docs/operations/configuration-as-code.md");
     let lists = LISTS.map(|(name, _)| name);
     let keys = [
         keys_of(&REGION),
@@ -455,7 +455,10 @@ fn every_key_is_documented() {
         .filter(|name| !others.contains(name));
     for name in names.chain(lists) {
         let said = page.contains(&format!("`{name}`")) || page.contains(&format!("### {name}\n"));
-        assert!(said, "docs/configuration.md does not know `{name}`");
+        assert!(
+            said,
+            "docs/operations/configuration-as-code.md does not know `{name}`"
+        );
     }
 }
 

@@ -1,4 +1,4 @@
-//! Into PostgreSQL and back, as `docs/high-availability.md` says.
+//! Into PostgreSQL and back, as `docs/operations/high-availability.md` says.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use super::connecting::refused;
 use super::{curl, says};
 use crate::scene::{SOON, Scene};
 
-const PAGE: &str = "high-availability.md";
+const PAGE: &str = "operations/high-availability.md";
 
 /// The digest that a copy printed of both its sides.
 #[track_caller]

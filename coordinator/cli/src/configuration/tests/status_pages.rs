@@ -37,7 +37,7 @@ status_pages:
 
 #[test]
 fn the_example_of_the_documentation_is_right() {
-    let page = include_str!("../../../../../docs/status-pages.md");
+    let page = include_str!("../../../../../docs/web-ui/status-pages.md");
     let (_, example) = page.split_once("```yaml\n").unwrap();
     let (example, _) = example.split_once("```").unwrap();
     let read = right(example);
