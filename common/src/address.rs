@@ -56,7 +56,7 @@ impl Denied {
     pub fn remedy(&self) -> String {
         match self.class {
             AddressClass::Multicast | AddressClass::Unspecified => {
-                "use the address of a single machine".to_owned()
+                "use the address of a single host".to_owned()
             }
             AddressClass::Loopback
             | AddressClass::Private

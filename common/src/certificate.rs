@@ -77,13 +77,13 @@ impl ExpiryWarnings {
             return Self(Some(Vec::new()));
         }
         for span in given.iter().filter(|span| **span < WARN_MIN) {
-            let message = format!("{} is too short a notice", duration::format(*span));
-            let remedy = "write days, such as 30d,7d; `0s` alone warns of none";
+            let message = format!("the threshold {} is too short", duration::format(*span));
+            let remedy = "use days, such as 30d,7d, or `0s` alone to disable expiry warnings";
             problems.add(field, message, remedy);
         }
         if given.len() > WARN_MAX {
-            let message = format!("{} thresholds are too many", given.len());
-            problems.add(field, message, format!("give at most {WARN_MAX}"));
+            let message = format!("too many thresholds ({})", given.len());
+            problems.add(field, message, format!("specify at most {WARN_MAX}"));
         }
         let mut thresholds = given.to_vec();
         thresholds.sort_unstable_by(|a, b| b.cmp(a));

@@ -38,11 +38,13 @@ pub struct InvalidDuration(pub String);
 fn explained(text: &str) -> String {
     let small = text.to_ascii_lowercase();
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
-        format!("`{text}` has no unit; write {text}s, {text}m, {text}h or {text}d")
+        format!("`{text}` has no unit; use {text}s, {text}m, {text}h or {text}d")
     } else if small != text && parse(&small).is_ok() {
-        format!("`{text}` may mean months; write {small} for minutes")
+        format!("`{text}` is ambiguous (minutes or months); use {small} for minutes")
     } else {
-        format!("`{text}` is not a duration; write it like 500ms, 5s, 1h30m, 25h or 30d")
+        format!(
+            "`{text}` is not a valid duration; use a value such as 500ms, 5s, 1h30m, 25h or 30d"
+        )
     }
 }
 
@@ -162,8 +164,11 @@ mod tests {
     #[test]
     fn what_may_mean_two_things_is_refused_with_what_to_write() {
         let said = |text| parse(text).unwrap_err().to_string();
-        assert_eq!(said("30"), "`30` has no unit; write 30s, 30m, 30h or 30d");
-        assert_eq!(said("5M"), "`5M` may mean months; write 5m for minutes");
+        assert_eq!(said("30"), "`30` has no unit; use 30s, 30m, 30h or 30d");
+        assert_eq!(
+            said("5M"),
+            "`5M` is ambiguous (minutes or months); use 5m for minutes"
+        );
     }
 
     #[test]

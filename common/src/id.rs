@@ -13,7 +13,7 @@ use crate::time::Time;
 
 /// A text that is not an identifier.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("`{0}` is not an id")]
+#[error("`{0}` is not a valid ID")]
 pub struct InvalidId(pub String);
 
 macro_rules! ids {

@@ -47,7 +47,7 @@ pub struct Place {
 /// A place that cannot be: both numbers must lie below their totals.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
-    "no such place: region {rank} of {regions}, replica {replica} of {replicas} (counted from 0)"
+    "invalid placement: region {rank} of {regions}, replica {replica} of {replicas} (zero-based)"
 )]
 pub struct InvalidPlace {
     rank: u16,

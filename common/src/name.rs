@@ -32,17 +32,21 @@ pub struct Region(Arc<str>);
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
     /// Not a name.
-    #[error("use 1 to {NAME_MAX} letters, digits, spaces, . _ -, first and last a letter or digit")]
+    #[error(
+        "use 1 to {NAME_MAX} letters, digits, spaces and . _ -, starting and ending with a letter \
+         or digit"
+    )]
     Name,
     /// Not a name for one of its characters: what to do about it.
     #[error("{0}")]
     Character(String),
     /// Not a name for people.
-    #[error("use 1 to {DISPLAY_NAME_MAX} characters in one line")]
+    #[error("use 1 to {DISPLAY_NAME_MAX} characters on a single line")]
     DisplayName,
     /// Not a region id.
     #[error(
-        "use 1 to {REGION_MAX} lower-case letters and digits with single `-` between, such as us-east"
+        "use 1 to {REGION_MAX} lowercase letters and digits, optionally separated by single \
+         hyphens, such as us-east"
     )]
     Region,
 }

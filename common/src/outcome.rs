@@ -174,7 +174,7 @@ macro_rules! reason_codes {
 
 /// A reason code that this version does not know.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("`{0}` is not a reason code that this version knows")]
+#[error("reason code `{0}` is unknown to this version")]
 pub struct UnknownReasonCode(String);
 
 reason_codes! {
@@ -295,9 +295,8 @@ mod tests {
 
     #[test]
     fn every_reason_code_is_explained_once_to_users() {
-        let page = include_str!("../../docs/monitoring/check-types.md");
-        let (_, reasons) = page.split_once("\n## Reasons\n").unwrap();
-        let rows = reasons.lines().filter_map(|line| line.strip_prefix("| `"));
+        let page = include_str!("../../docs/reference/reason-codes.md");
+        let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
         let first_cells = rows.filter_map(|row| row.split(" |").next());
         let codes = first_cells.flat_map(|cell| cell.split(", "));
         let mut explained: Vec<&str> = codes.map(|code| code.trim_matches('`')).collect();

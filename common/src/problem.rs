@@ -9,9 +9,9 @@ use std::fmt;
 pub struct Problem {
     /// The field as the user spells it, such as `http.url` or `timeout`.
     pub field: String,
-    /// What is wrong with which value: `"30x" is not a duration`.
+    /// What is wrong with which value: `"30x" is not a valid duration`.
     pub message: String,
-    /// What to do instead: `write 500ms, 5s, 1h30m`. Empty when the message says it all.
+    /// What to do instead: `use 500ms, 5s, 1h30m`. Empty when the message says it all.
     pub remedy: String,
     /// A reference to something that does not exist (an unknown region, channel …), as opposed to
     /// a malformed value: commands end with another exit code.
@@ -118,7 +118,7 @@ impl From<Problem> for Problems {
 
 /// A word that is none of those allowed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("`{value}` is not one of {allowed}")]
+#[error("invalid value `{value}` (expected {allowed})")]
 pub struct InvalidWord {
     /// What was given.
     pub value: String,

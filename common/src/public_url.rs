@@ -43,13 +43,13 @@ const SERVED_BELOW: [&str; 6] = ["ack", "alerts", "new", "p", "publish", "status
 /// Reads a public URL; `None` after saying what is wrong with it at `field`. A path that can be one
 /// ends with a slash.
 pub fn parse(text: &str, field: &str, problems: &mut Problems) -> Option<Url> {
-    const WRITE: &str = "write http:// or https:// and a host, such as https://status.example.org";
+    const WRITE: &str = "use http:// or https:// and a host, such as https://status.example.org";
     let is_good = |url: &Url| matches!(url.scheme(), "http" | "https") && url.has_host();
     let Some(mut url) = Url::parse(text).ok().filter(is_good) else {
         let message = match text.contains('@') {
             // Perhaps a password is before that.
-            true => "is not such a URL".to_owned(),
-            false => format!("`{text}` is not such a URL"),
+            true => "not a valid HTTP or HTTPS URL".to_owned(),
+            false => format!("`{text}` is not a valid HTTP or HTTPS URL"),
         };
         problems.add(field, message, WRITE);
         return None;
@@ -67,16 +67,20 @@ pub fn doubts(url: &Url) -> Problems {
     const FIELD: &str = "public_url";
     let mut doubts = Problems::none();
     if !url.username().is_empty() || url.password().is_some() {
-        let message = "has a user or a password, which every link shows";
-        doubts.add(FIELD, message, "leave it out");
+        let message = "contains a username or password, which would appear in every link";
+        doubts.add(FIELD, message, "remove the credentials");
     }
     if url.query().is_some() || url.fragment().is_some() {
-        let message = "has a query or a fragment, behind which no path can follow";
-        doubts.add(FIELD, message, "leave out what begins with `?` or `#`");
+        let message = "contains a query or fragment, so paths cannot be appended to it";
+        doubts.add(
+            FIELD,
+            message,
+            "remove the part that starts with `?` or `#`",
+        );
     }
     if let Err(error) = BasePath::parse(url.path()) {
-        let remedy =
-            "write a path such as /status/: letters, digits and - . _ ~ between single slashes";
+        let remedy = "use a path such as /status/, with only letters, digits and - . _ ~ between single \
+             slashes";
         doubts.add(FIELD, error.to_string(), remedy);
     }
     doubts
@@ -86,16 +90,16 @@ pub fn doubts(url: &Url) -> Problems {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidBasePath {
     /// Proxies make one of them, or not.
-    #[error("its path has two slashes in a row")]
+    #[error("the path contains consecutive slashes")]
     Slashes,
     /// It would be written in several ways.
-    #[error("its path has the character `{0}`")]
+    #[error("the path contains the invalid character `{0}`")]
     Character(char),
     /// It is longer than anybody needs.
-    #[error("its path is longer than {PATH_MAX} characters")]
+    #[error("the path is longer than {PATH_MAX} characters")]
     Long,
     /// It could not be told from a page.
-    #[error("its path begins with /{0}, as pages of the coordinator do")]
+    #[error("the path starts with /{0}, which conflicts with the coordinator's own pages")]
     Served(&'static str),
 }
 
@@ -227,7 +231,10 @@ mod tests {
     fn what_is_no_url_of_a_web_server_is_refused() {
         for given in ["example.org/status", "ftp://example.org", "https://"] {
             let error = read(given).unwrap_err();
-            assert!(error.contains("is not such a URL"), "{given}: {error}");
+            assert!(
+                error.contains("not a valid HTTP or HTTPS URL"),
+                "{given}: {error}"
+            );
         }
     }
 
@@ -235,17 +242,17 @@ mod tests {
     fn what_breaks_links_is_taken_and_named() {
         let long = format!("https://h/{}", "a".repeat(PATH_MAX));
         for (given, why) in [
-            ("https://user@h/", "has a user"),
-            ("https://h/status/?a=b", "has a query"),
-            ("https://h/#status", "has a query or a fragment"),
-            ("https://h/a//b", "two slashes"),
-            ("https://h//b", "two slashes"),
-            ("https://h/status//", "two slashes"),
-            ("https://h/a b", "the character `%`"),
-            ("https://h/a;b", "the character `;`"),
-            ("https://h/zustände", "the character `%`"),
-            ("https://h/heartbeats/", "begins with /heartbeats"),
-            ("https://h/ping/x", "begins with /ping"),
+            ("https://user@h/", "contains a username"),
+            ("https://h/status/?a=b", "contains a query"),
+            ("https://h/#status", "contains a query or fragment"),
+            ("https://h/a//b", "consecutive slashes"),
+            ("https://h//b", "consecutive slashes"),
+            ("https://h/status//", "consecutive slashes"),
+            ("https://h/a b", "the invalid character `%`"),
+            ("https://h/a;b", "the invalid character `;`"),
+            ("https://h/zustände", "the invalid character `%`"),
+            ("https://h/heartbeats/", "starts with /heartbeats"),
+            ("https://h/ping/x", "starts with /ping"),
             (&long, "longer than"),
         ] {
             let url = Url::parse(&read(given).unwrap()).unwrap();

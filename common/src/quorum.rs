@@ -74,13 +74,13 @@ pub struct Quorum {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidQuorum {
     /// Nobody to agree.
-    #[error("a quorum needs at least one region")]
+    #[error("a quorum requires at least one region")]
     NoRegions,
     /// More regions than a monitor may have.
-    #[error("{0} regions are more than the 255 that a monitor may have")]
+    #[error("too many regions ({0}); a monitor can have at most 255")]
     TooManyRegions(usize),
     /// More must agree than there are.
-    #[error("{required} of {assigned} regions can never agree")]
+    #[error("a quorum of {required} exceeds the number of regions ({assigned})")]
     Unreachable {
         /// How many must agree.
         required: u8,

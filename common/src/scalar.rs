@@ -6,7 +6,7 @@
 
 /// A text that is no truth.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("write true or false")]
+#[error("use true or false")]
 pub struct InvalidTruth;
 
 /// Reads a truth: the words of YAML 1.1, and `1` and `0`, in any case.

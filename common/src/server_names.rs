@@ -20,16 +20,16 @@ const LABEL_LEN_MAX: usize = 63;
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
     /// A URL, or a host with its port.
-    #[error("has more than a host")]
+    #[error("contains more than a hostname")]
     NotAlone,
     /// `0.0.0.0` or `::`.
-    #[error("is where one listens, not where one connects")]
+    #[error("is a listen address that clients cannot connect to")]
     Unspecified,
     /// A wildcard for less than the names below a domain.
-    #[error("stands for too much")]
+    #[error("is too broad a wildcard")]
     Wildcard,
     /// Anything else.
-    #[error("is neither a host name nor an address")]
+    #[error("is not a valid hostname or IP address")]
     Malformed,
 }
 
@@ -38,10 +38,12 @@ impl InvalidName {
     #[must_use]
     pub const fn remedy(self) -> &'static str {
         match self {
-            Self::NotAlone => "write the host alone, without scheme, port and path",
-            Self::Unspecified => "write the address by which agents connect",
-            Self::Wildcard => "write *. before a domain of at least two parts, or the name itself",
-            Self::Malformed => "write a host name, such as mon.example.org, or an IP address",
+            Self::NotAlone => "specify only the host, without a scheme, port or path",
+            Self::Unspecified => "specify the address that agents connect to",
+            Self::Wildcard => {
+                "put *. before a domain with at least two labels, or use the exact hostname"
+            }
+            Self::Malformed => "use a hostname, such as mon.example.org, or an IP address",
         }
     }
 }

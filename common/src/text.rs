@@ -21,7 +21,8 @@ const MARK: char = '\u{feff}';
 pub enum InvalidText {
     /// No UTF-8: most often Windows-1252 or Latin-1.
     #[error(
-        "is not in UTF-8 (line {line}, column {column} looks like Windows-1252 or Latin-1); save it as UTF-8"
+        "is not valid UTF-8 (line {line}, column {column} looks like Windows-1252 or Latin-1); \
+         save it as UTF-8"
     )]
     Encoding {
         /// From 1.
@@ -30,13 +31,13 @@ pub enum InvalidText {
         column: usize,
     },
     /// UTF-16 with half a character.
-    #[error("is damaged UTF-16 in line {line}; save it as UTF-8")]
+    #[error("contains invalid UTF-16 on line {line}; save it as UTF-8")]
     Utf16 {
         /// From 1.
         line: usize,
     },
     /// A NUL, which no text has: a crash may leave a file full of them.
-    #[error("is no text (line {line} has a NUL byte): it is damaged, or of another kind")]
+    #[error("is corrupt or binary (line {line} contains a NUL byte)")]
     Binary {
         /// From 1.
         line: usize,
@@ -121,7 +122,7 @@ pub enum InvalidValue {
     #[error("is empty")]
     Empty,
     /// More than one line.
-    #[error("has several lines; leave only the value in it")]
+    #[error("contains multiple lines; remove everything except the value")]
     Lines,
 }
 
@@ -180,18 +181,18 @@ impl Lookalike {
         let (name, meant) = match character {
             '\u{a0}' | '\u{202f}' => ("a no-break space", Some(' ')),
             '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{3000}' => {
-                ("a space of another width", Some(' '))
+                ("a non-standard space", Some(' '))
             }
             MARK => ("a byte order mark", None),
-            '\u{200b}'..='\u{200d}' | '\u{2060}' => ("a character without width", None),
+            '\u{200b}'..='\u{200d}' | '\u{2060}' => ("a zero-width character", None),
             '\u{ad}' => ("a soft hyphen", None),
             '\u{61c}'
             | '\u{200e}'
             | '\u{200f}'
             | '\u{202a}'..='\u{202e}'
-            | '\u{2066}'..='\u{2069}' => ("a mark of the writing direction", None),
-            '\u{1b}' => ("a colour code of a terminal", None),
-            '\u{2028}' | '\u{2029}' | '\u{85}' => ("an unusual line end", Some('\n')),
+            | '\u{2066}'..='\u{2069}' => ("a text direction mark", None),
+            '\u{1b}' => ("a terminal escape character", None),
+            '\u{2028}' | '\u{2029}' | '\u{85}' => ("a non-standard line break", Some('\n')),
             '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{7f}'..='\u{9f}' => {
                 ("a control character", None)
             }
@@ -239,10 +240,10 @@ impl Lookalike {
     #[must_use]
     pub fn remedy(self) -> String {
         match self.meant {
-            Some(' ') => "write an ordinary space".to_owned(),
-            Some('\n') => "write an ordinary line end".to_owned(),
-            Some(meant) => format!("write `{meant}`"),
-            None => "leave it out".to_owned(),
+            Some(' ') => "replace it with a regular space".to_owned(),
+            Some('\n') => "replace it with a regular line break".to_owned(),
+            Some(meant) => format!("replace it with `{meant}`"),
+            None => "remove it".to_owned(),
         }
     }
 }
@@ -319,15 +320,21 @@ mod tests {
         let is = |text: &str, expected: &str| assert_eq!(said(text).as_deref(), Some(expected));
         is(
             "a\u{a0}b",
-            "1: a no-break space (U+00A0), write an ordinary space",
+            "1: a no-break space (U+00A0), replace it with a regular space",
         );
         is(
             "\u{1b}[31m",
-            "0: a colour code of a terminal (U+001B), leave it out",
+            "0: a terminal escape character (U+001B), remove it",
         );
-        is("ö–", "1: a typographic dash (U+2013), write `-`");
-        is("“ok”", "0: a typographic quote (U+201C), write `\"`");
-        is("name：x", "4: a full-width character (U+FF1A), write `:`");
+        is("ö–", "1: a typographic dash (U+2013), replace it with `-`");
+        is(
+            "“ok”",
+            "0: a typographic quote (U+201C), replace it with `\"`",
+        );
+        is(
+            "name：x",
+            "4: a full-width character (U+FF1A), replace it with `:`",
+        );
         assert_eq!(said("Störung 支付 😀\t\r\n"), None);
     }
 

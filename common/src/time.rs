@@ -82,7 +82,7 @@ impl Time {
 
 /// A text that is not a time of RFC 3339.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("`{0}` is not a time like 2026-03-01T10:02:03Z")]
+#[error("`{0}` is not a valid timestamp; use the format 2026-03-01T10:02:03Z")]
 pub struct InvalidTime(String);
 
 impl fmt::Display for Time {

@@ -40,13 +40,13 @@ pub type Digest = [u8; 32];
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum LinkRefused {
     /// Somebody followed it before.
-    #[error("this link was used already")]
+    #[error("this link has already been used")]
     Used,
     /// It is too old.
-    #[error("this link is older than ten minutes")]
+    #[error("this link has expired (links are valid for 10 minutes)")]
     Expired,
     /// There is none like it, or it is so old that it was forgotten.
-    #[error("this link is not one of ours")]
+    #[error("this link is not valid")]
     Unknown,
 }
 

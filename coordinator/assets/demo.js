@@ -13,6 +13,8 @@ function writeCut(line, element, text) {
   write(element, text);
 }
 
+const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
 const two = (number) => String(number).padStart(2, "0");
 
 function writeTime(element, utc) {
@@ -67,8 +69,8 @@ function showRegion(element, region) {
 
 function why(monitor) {
   const down = monitor.regions.filter((region) => region.vote === "down").length;
-  const need = `${monitor.required} needed`;
-  if (down) return `${down} of ${monitor.regions.length} regions vote down; ${need}`;
+  const need = `quorum is ${monitor.required}`;
+  if (down) return `${down} of ${counted(monitor.regions.length, "region")} ${down === 1 ? "votes" : "vote"} down; ${need}`;
   return monitor.reason || `no region votes down; ${need}`;
 }
 
@@ -92,7 +94,7 @@ function showHeartbeat(element, heartbeat) {
   element.className = `card ${heartbeat.status}`;
   write(element.querySelector(".name"), heartbeat.name);
   write(element.querySelector(".pill"), heartbeat.status);
-  write(element.querySelector(".target"), `a ping expected ${heartbeat.schedule}`);
+  write(element.querySelector(".target"), `ping expected ${heartbeat.schedule}`);
   const said = last === null ? "no ping yet" : `last ping ${last < 1 ? "just now" : age(last)}`;
   write(element.querySelector(".why"), heartbeat.status === "down" && heartbeat.reason ? `${said} · ${heartbeat.reason}` : said);
   fill(element.querySelector(".pings"), "ping-row", heartbeat.pings.toReversed(), (p) => p.at, showPing);
@@ -123,7 +125,7 @@ function showMessage(element, message) {
 
 function verdict(monitors) {
   const count = (status) => monitors.filter((monitor) => monitor.status === status).length;
-  const of = (number) => `${number} of ${monitors.length} monitors`;
+  const of = (number) => `${number} of ${counted(monitors.length, "monitor")}`;
   if (count("down")) return ["down", count("down") === monitors.length ? "All monitors are down" : `${of(count("down"))} down`];
   const partly = monitors.filter((monitor) => monitor.regions.some((region) => region.vote === "down")).length;
   if (partly) return ["degraded", `${of(partly)} failing in some regions`];
@@ -139,7 +141,7 @@ let one = "";
 function site(state) {
   if (state.broken) return "The site is broken.";
   if (state.broken_in.length) return `The site is broken for ${state.broken_in.join(", ")} only.`;
-  return "The site is well.";
+  return "The site is healthy.";
 }
 let asked = false;
 
@@ -156,7 +158,7 @@ function showVerdict(status, text, site) {
   at("verdict").className = at("now").className = status;
   write(at("verdict-text"), text);
   write(at("site"), site);
-  document.title = `${text} · Vigilmon demonstration`;
+  document.title = `${text} · Vigilmon demo`;
 }
 
 function show(state) {
@@ -171,15 +173,15 @@ function show(state) {
   fill(at("monitors"), "monitor-row", state.monitors, (m) => m.name, showMonitor);
   at("jobs").hidden = !state.heartbeats.length;
   fill(at("heartbeats"), "heartbeat-row", state.heartbeats, (h) => h.name, showHeartbeat);
-  fill(at("incidents"), "incident-row", state.incidents, (i) => i.id, showIncident, "None so far.");
-  fill(at("inbox"), "message-row", state.inbox, (m) => `${m.at} ${m.subject}`, showMessage, "No message so far.");
+  fill(at("incidents"), "incident-row", state.incidents, (i) => i.id, showIncident, "No incidents yet.");
+  fill(at("inbox"), "message-row", state.inbox, (m) => `${m.at} ${m.subject}`, showMessage, "No notifications yet.");
 }
 
 function lost() {
   document.body.classList.add("lost");
   broken = null;
   asked = false;
-  showVerdict("unknown", "No word from the coordinator", "Trying again; what is shown below may be old.");
+  showVerdict("unknown", "Connection to the coordinator lost", "Reconnecting. The data below may be out of date.");
   showDeeds();
 }
 
@@ -194,13 +196,13 @@ async function ask(button) {
   } catch {
     asked = false;
     showDeeds();
-    write(at("site"), "That did not reach the coordinator; please try again.");
+    write(at("site"), "The request to the coordinator failed. Try again.");
   }
 }
 
 for (const what of ["break", "break-one", "mend"]) at(what).addEventListener("click", () => ask(what));
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-if (zone) write(at("zone"), zone === "UTC" ? "Times are in UTC." : `Times are those of ${zone}; point at one to see it in UTC.`);
+if (zone) write(at("zone"), zone === "UTC" ? "Times are in UTC." : `Times are in ${zone}. Hover over a time to see it in UTC.`);
 
 const events = new EventSource(new URL("events", import.meta.url));
 events.onmessage = (event) => show(JSON.parse(event.data));

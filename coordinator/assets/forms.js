@@ -72,8 +72,8 @@ for (const text of document.querySelectorAll("input[data-image-max]")) {
   for (const name of ["aria-describedby", "aria-invalid"]) {
     if (text.hasAttribute(name)) file.setAttribute(name, text.getAttribute(name));
   }
-  const picture = made("img", { alt: "As it is now" });
-  const none = made("button", { type: "button", textContent: "Take it away" });
+  const picture = made("img", { alt: "Current image" });
+  const none = made("button", { type: "button", textContent: "Remove image" });
   const chosen = made("div", { className: "picture" });
   chosen.append(picture, file, none);
   text.removeAttribute("id");
@@ -100,7 +100,7 @@ for (const text of document.querySelectorAll("input[data-image-max]")) {
     const [one] = file.files;
     if (!one) return;
     if (one.size > most) {
-      return refuse(`It has ${Math.ceil(one.size / 1000)} kB; at most ${most / 1000} kB are allowed.`);
+      return refuse(`The file is ${Math.ceil(one.size / 1000)} kB. The limit is ${most / 1000} kB.`);
     }
     refuse("");
     const reader = new FileReader();
@@ -111,7 +111,7 @@ for (const text of document.querySelectorAll("input[data-image-max]")) {
 
 // A colour is picked, or typed beside the picker.
 for (const text of document.querySelectorAll("input[data-colour]")) {
-  const picker = made("input", { type: "color" }, { "aria-label": "Pick a colour" });
+  const picker = made("input", { type: "color" }, { "aria-label": "Choose a color" });
   const both = made("div", { className: "colour" });
   text.before(both);
   both.append(picker, text);

@@ -139,7 +139,7 @@ document.addEventListener("submit", async (event) => {
   const place = document.getElementById(form.dataset.run);
   const button = form.querySelector("button");
   button.disabled = true;
-  place.innerHTML = '<ul class="run"><li class="quiet">Asking every region…</li></ul>';
+  place.innerHTML = '<ul class="run"><li class="quiet">Checking from every region…</li></ul>';
   const list = place.firstElementChild;
   try {
     const answer = await fetch(form.action, { method: "POST", headers: PART });
@@ -151,7 +151,7 @@ document.addEventListener("submit", async (event) => {
       list.innerHTML = html;
     }
   } catch {
-    list.innerHTML = '<li class="quiet">That did not reach the coordinator; please try again.</li>';
+    list.innerHTML = '<li class="quiet">The request to the coordinator failed. Try again.</li>';
   }
   button.disabled = false;
 });

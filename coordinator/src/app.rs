@@ -32,7 +32,7 @@ mod term;
 
 use process::Process;
 
-const PART_FAILED: &str = "a part failed that the coordinator cannot do without";
+const PART_FAILED: &str = "a critical component of the coordinator failed";
 
 /// What only `vigilmon up` has.
 #[derive(Debug, Default)]
@@ -232,7 +232,7 @@ impl App {
     pub fn sign_in_link(&self) -> anyhow::Result<String> {
         let token = context::read(&self.context)?.token;
         let token = self.engine.api_token(&token);
-        let token = token.context("the token of context.toml is revoked or expired")?;
+        let token = token.context("the token in context.toml is revoked or expired")?;
         let now = self.engine.clock().now();
         let secret = self
             .web_sessions

@@ -6,12 +6,20 @@ use clap::{Parser, Subcommand};
 use crate::copy::CopyArgs;
 use crate::options::DaemonFlags;
 use crate::restore::RestoreArgs;
+use crate::store::FORMAT;
 
-/// Assigns monitors to probe agents, decides by quorum across regions, tells people
+/// What `--version` prints after the binary's name: `0.2.0 (data format 4)`.
+#[must_use]
+pub fn version() -> String {
+    format!("{} (data format {FORMAT})", env!("CARGO_PKG_VERSION"))
+}
+
+/// Run the Vigilmon coordinator, which assigns checks to agents, opens incidents by quorum across
+/// regions and sends notifications
 #[derive(Debug, Parser)]
 #[command(
     name = "vigilmon-coordinator",
-    version,
+    version = version(),
     args_conflicts_with_subcommands = true
 )]
 pub struct Arguments {
@@ -21,10 +29,10 @@ pub struct Arguments {
     /// How it runs.
     #[command(flatten)]
     pub daemon: DaemonFlags,
-    /// Check the configuration and start nothing; exits 0 when it is good, else 2
+    /// Validate the settings and exit (exit code 0 if valid, 2 if not)
     #[arg(long)]
     pub check_config: bool,
-    /// Ask the coordinator that runs with this configuration whether it lives; exits 0 or 1
+    /// Check that the coordinator running with these settings is alive (exit code 0 if so, 1 if not)
     #[arg(long, conflicts_with = "check_config")]
     pub health: bool,
 }
@@ -32,8 +40,8 @@ pub struct Arguments {
 /// What is done instead of running.
 #[derive(Debug, Subcommand)]
 pub enum Instead {
-    /// Make an empty data folder of a backup, while no coordinator runs on it
+    /// Restore a backup into an empty data directory (stop the coordinator first)
     Restore(RestoreArgs),
-    /// Move all data into PostgreSQL, or out of it, while no coordinator runs
+    /// Move all data to or from PostgreSQL (stop all coordinators first)
     Copy(CopyArgs),
 }

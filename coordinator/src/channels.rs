@@ -15,6 +15,7 @@ use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::name::{InvalidName, Name};
 use vigilmon_common::notify::channel::Sealed;
 use vigilmon_common::notify::email::addresses;
+use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 
 use crate::secret::SecretKey;
@@ -33,8 +34,9 @@ const SECRET_PREFIX: &str = "whsec_";
 /// How many bytes a signing secret may stand for, by the specification.
 const SECRET_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 /// The line that makes mail possible.
-const MAIL_REMEDY: &str = "start with VIGILMON_SMTP_URL=smtp://user:password@mail.example.org:587?tls=required \
-     and VIGILMON_SMTP_FROM=vigilmon@example.org";
+const MAIL_REMEDY: &str = "start it with \
+    VIGILMON_SMTP_URL=smtp://user:password@mail.example.org:587?tls=required and \
+    VIGILMON_SMTP_FROM=vigilmon@example.org";
 
 /// Checks and seals what users send as channels.
 #[derive(Clone, Debug)]
@@ -56,24 +58,24 @@ impl Checker {
     pub fn url(&self, kind: &str, text: &str) -> Result<(String, Sealed), Problems> {
         let field = format!("{kind}.url");
         let mut problems = Problems::none();
-        let remedy = "write an http:// or https:// URL";
+        let remedy = "use an http:// or https:// URL";
         if text.len() > URL_MAX {
-            let message = format!("has {} bytes", text.len());
-            problems.add(&field, message, format!("use at most {URL_MAX}"));
+            let message = format!("is too long ({} bytes)", text.len());
+            problems.add(&field, message, format!("use at most {URL_MAX} bytes"));
         }
         let url = match Url::parse(text) {
             Ok(url) if !lacks_scheme(text) => url,
             Ok(_) | Err(_) => {
                 let remedy = match lacks_scheme(text) {
-                    true => "write https:// before it, or http:// without TLS",
+                    true => "prefix it with https://, or with http:// if the server has no TLS",
                     false => remedy,
                 };
-                problems.add(&field, "is not a URL", remedy);
+                problems.add(&field, "is not a valid URL", remedy);
                 return Err(problems);
             }
         };
         if !matches!(url.scheme(), "http" | "https") {
-            let message = format!("the scheme `{}` is not for webhooks", url.scheme());
+            let message = format!("unsupported scheme `{}`", url.scheme());
             problems.add(&field, message, remedy);
         } else if let Err(denied) = self.check_host(&url) {
             let net = IpNet::from(denied.ip);
@@ -117,19 +119,23 @@ impl Checker {
         let to = addresses(to);
         let mut problems = Problems::none();
         if self.mail.is_none() {
-            problems.add("email", "the coordinator has no mail relay", MAIL_REMEDY);
+            problems.add(
+                "email",
+                "the coordinator has no SMTP server configured",
+                MAIL_REMEDY,
+            );
         }
         if to.is_empty() || to.len() > RECEIVERS_MAX {
-            let message = format!("has {} receivers", to.len());
-            problems.add("email.to", message, format!("name 1 to {RECEIVERS_MAX}"));
+            let message = format!("has {}", counted(to.len(), "recipient"));
+            problems.add("email.to", message, format!("specify 1 to {RECEIVERS_MAX}"));
         }
         let mut seen = BTreeSet::new();
         let mut receivers = Vec::new();
         let mut takes_utf8 = None;
         for text in &to {
             let Ok(address) = text.parse::<Address>() else {
-                let message = format!("`{text}` is not a mail address");
-                let remedy = "write addresses such as ops@example.com";
+                let message = format!("`{text}` is not a valid email address");
+                let remedy = "use an address such as ops@example.com";
                 problems.add("email.to", message, remedy);
                 continue;
             };
@@ -137,7 +143,7 @@ impl Checker {
                 && let Some(smtp) = &self.mail
                 && let Some((why, remedy)) = takes_utf8.get_or_insert_with(|| refuses_utf8(smtp))
             {
-                let message = format!("`{text}` is not ASCII before the @, and {why}");
+                let message = format!("`{text}` has non-ASCII characters before the @, and {why}");
                 problems.add("email.to", message, *remedy);
             }
             if seen.insert(address::identity(&address)) {
@@ -164,7 +170,7 @@ pub(crate) fn name(text: &str, problems: &mut Problems) -> Option<Name> {
         let shown: String = text.chars().take(60).collect();
         problems.add(
             "name",
-            format!("`{shown}` cannot be a name"),
+            format!("`{shown}` is not a valid name"),
             error.to_string(),
         );
     };
@@ -177,12 +183,12 @@ fn refuses_utf8(smtp: &Smtp) -> Option<(String, &'static str)> {
     match Handle::current().block_on(smtp.takes_utf8()) {
         Ok(true) => None,
         Ok(false) => Some((
-            "the mail relay does not offer SMTPUTF8".to_owned(),
-            "use an address of the same mailbox in ASCII",
+            "the SMTP server does not support SMTPUTF8".to_owned(),
+            "use an ASCII address for the same mailbox",
         )),
         Err(why) => Some((
-            format!("the mail relay cannot be asked whether it takes that: {why}"),
-            "no mail can be sent until that is mended; `vigilmon doctor` looks at it, too",
+            format!("the SMTP server could not be checked for SMTPUTF8 support: {why}"),
+            "fix the SMTP connection, which all email requires, and verify it with `vigilmon doctor`",
         )),
     }
 }
@@ -209,8 +215,8 @@ fn check_secret(secret: &str) -> Result<(), Problems> {
     let mut problems = Problems::none();
     problems.add(
         "webhook.secret",
-        "is not a signing secret",
-        "write whsec_ and the base64 of 24 to 64 bytes, or leave it out to have one made",
+        "is not a valid signing secret",
+        "use whsec_ followed by 24 to 64 bytes in base64, or omit the secret to generate one",
     );
     Err(problems)
 }

@@ -78,7 +78,7 @@ pub(crate) fn write(data: &Path, endpoint: String, keys: &Path, token: &str) -> 
 pub fn read(path: &Path) -> anyhow::Result<Context> {
     let text = fs::read_to_string(path);
     let text = text.with_context(|| format!("cannot read {}", path.display()))?;
-    toml::from_str(&text).with_context(|| format!("{} is damaged", path.display()))
+    toml::from_str(&text).with_context(|| format!("{} is corrupt", path.display()))
 }
 
 /// Writes a file for this user alone (0600), whole or not at all.

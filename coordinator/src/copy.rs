@@ -11,6 +11,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use vigilmon_common::cluster::{GONE_AFTER, Identity, Member};
 use vigilmon_common::id::Epoch;
+use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::{files, random};
@@ -26,13 +27,13 @@ const TOKEN_FILES: [&str; 2] = [context::FILE, context::AGENTS_FILE];
 
 #[derive(Args, Debug)]
 pub struct CopyArgs {
-    /// A data folder, the URL of a database, or @FILE that holds the URL
+    /// Source: a data directory, a database URL, or @FILE to read the URL from a file
     #[arg(long, value_name = "DIR|URL")]
     from: String,
-    /// The other of the two; it must be empty
+    /// Empty destination: a database (URL or @FILE) if the source is a directory, and vice versa
     #[arg(long, value_name = "URL|DIR")]
     to: String,
-    /// The folder with secret.key, ca.pem and ca.key [default: the folder of --from]
+    /// Directory with secret.key, ca.pem and ca.key [default: the --from directory]
     #[arg(long, value_name = "DIR", env = "VIGILMON_KEYS")]
     keys: Option<PathBuf>,
 }
@@ -57,8 +58,8 @@ impl CopyArgs {
         if is_into_database == is_database(&self.from) {
             return Err(problem(
                 "--to",
-                "is of the same sort as --from",
-                "give one data folder and one postgres:// URL",
+                "is the same type of store as --from",
+                "specify one data directory and one postgres:// URL",
             ));
         }
         let (folder, url, flag) = match is_into_database {
@@ -69,8 +70,8 @@ impl CopyArgs {
             Some(file) => files::value(Path::new(file)).map_err(|error| {
                 problem(
                     flag,
-                    &format!("cannot read its file: {error}"),
-                    "give a file that holds the database's URL",
+                    &format!("cannot read the file: {error}"),
+                    "specify a file that contains the database URL",
                 )
             })?,
             None => url.clone(),
@@ -85,8 +86,8 @@ impl CopyArgs {
             keys: keys.ok_or_else(|| {
                 problem(
                     "--keys",
-                    "is needed, since keys are not in the database",
-                    "name the folder with secret.key, ca.pem and ca.key",
+                    "is required because keys are not stored in the database",
+                    "specify the directory that contains secret.key, ca.pem and ca.key",
                 )
             })?,
             is_into_database,
@@ -114,13 +115,13 @@ impl Plan {
                 bytes,
                 digest,
             } = held;
-            format!(
-                "{name}\n  {state} records of state, {history} of history, {bytes} bytes\n  digest {digest}\n"
-            )
+            let state = counted(*state, "state record");
+            let history = counted(*history, "history record");
+            format!("{name}\n  {state}, {history}, {bytes} bytes\n  digest {digest}\n")
         };
         let sides: String = sides.iter().zip(&contents).map(side).collect();
         Ok(format!(
-            "{sides}Both hold the same. Start the coordinator with {start}.\n"
+            "{sides}Both stores are identical. Start the coordinator with {start}.\n"
         ))
     }
 
@@ -131,7 +132,7 @@ impl Plan {
     ) -> anyhow::Result<[Contents; 2]> {
         ensure!(
             DataDir::has_stores(&self.folder),
-            "{} holds no store; give the data folder of a coordinator",
+            "{} contains no store; specify a coordinator's data directory",
             self.folder.display()
         );
         let folder = Arc::new(DataDir::open(&self.folder)?);
@@ -141,7 +142,8 @@ impl Plan {
         if cluster.status != Status::Copying {
             ensure!(
                 !membership.has_state().await?,
-                "{} is not empty; choose another database or, if its data can go, run: DROP SCHEMA vigilmon CASCADE;",
+                "{} is not empty; choose another database, or delete its data with: DROP SCHEMA \
+                 vigilmon CASCADE;",
                 self.database
             );
         }
@@ -157,7 +159,7 @@ impl Plan {
             session.set_keys(&keys.fingerprint()).await?;
             let (from, to) = (Arc::clone(&folder), Arc::clone(&session));
             let contents = compared(move || store::copy::into_database(&from, &to)).await;
-            let contents = contents.context("the copy is not whole; run it again")?;
+            let contents = contents.context("the copy is incomplete; run the command again")?;
             folder.mark_in_database(&self.database)?;
             session.set_status(Status::Open).await?;
             Ok(contents)
@@ -169,7 +171,7 @@ impl Plan {
         backup::is_empty(&self.folder)?;
         let lacks_data = || {
             anyhow::anyhow!(
-                "{} holds no store; give the URL that the coordinators have",
+                "{} contains no store; specify the database URL that the coordinators use",
                 self.database
             )
         };
@@ -197,8 +199,8 @@ impl Plan {
             }
             let (from, to) = (Arc::clone(&session), Arc::clone(&folder));
             let contents = compared(move || store::copy::into_folder(&from, &to)).await;
-            let contents =
-                contents.context("the copy is not whole; empty the folder and run it again")?;
+            let contents = contents
+                .context("the copy is incomplete; empty the directory and run the command again")?;
             session.set_status(Status::Moved).await?;
             folder.mark_embedded()?;
             Ok(contents)
@@ -215,11 +217,11 @@ impl Plan {
     ) -> anyhow::Result<T> {
         ensure!(
             cluster.lease.format <= store::FORMAT,
-            "a newer version wrote {}; copy with that one",
+            "{} was written by a newer version; use that version to copy it",
             self.database
         );
         let in_use = format!(
-            "{} is in use; stop all its coordinators, and wait {} s for any that was killed",
+            "{} is in use; stop all of its coordinators, and wait {}s if one was killed",
             self.database,
             GONE_AFTER.as_secs()
         );
@@ -253,7 +255,7 @@ async fn compared(
     let [source, target] = tokio::task::spawn_blocking(copy).await??;
     ensure!(
         source == target,
-        "the source has the digest {}, the target {}",
+        "digest mismatch: the source has {} and the destination has {}",
         source.digest,
         target.digest
     );

@@ -109,8 +109,8 @@ fn reload(daemon: &DaemonFlags, app: &Coordinator, logs: &Logs) {
         Ok(())
     });
     match changed {
-        Ok(()) => tracing::info!("certificates and log filter read again"),
-        Err(error) => tracing::error!(%error, "settings not read again: all stays as it was"),
+        Ok(()) => tracing::info!("certificates and log filter reloaded"),
+        Err(error) => tracing::error!(%error, "reload failed, keeping the current settings"),
     }
     service::ready();
 }

@@ -102,7 +102,7 @@ async fn shop(State(site): State<DemoSite>, headers: HeaderMap) -> Response {
     if site.is_broken_for(&headers) {
         return (StatusCode::INTERNAL_SERVER_ERROR, "out of order\n").into_response();
     }
-    "a small shop, open\n".into_response()
+    "the demo shop is open\n".into_response()
 }
 
 async fn health(State(site): State<DemoSite>, headers: HeaderMap) -> Response {

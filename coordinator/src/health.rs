@@ -28,10 +28,10 @@ pub async fn check(options: &Options) -> anyhow::Result<()> {
         .tls_danger_accept_invalid_certs(true)
         .build()?;
     let answer = client.get(&url).send().await;
-    let answer = answer.with_context(|| format!("no answer from {url}"))?;
+    let answer = answer.with_context(|| format!("no response from {url}"))?;
     anyhow::ensure!(
         answer.status().is_success(),
-        "{url} answers {}",
+        "{url} returned {}",
         answer.status()
     );
     Ok(())

@@ -24,7 +24,7 @@ impl Keys {
     pub(crate) fn open(folder: &Path) -> anyhow::Result<Self> {
         let unusable = || {
             format!(
-                "cannot use {} for the keys; give it to this user, or set --keys",
+                "cannot use {} as the key directory; make this user its owner, or set --keys",
                 folder.display()
             )
         };
@@ -58,7 +58,8 @@ impl Keys {
     pub(crate) fn required(folder: &Path) -> anyhow::Result<Self> {
         Self::existing(folder)?.with_context(|| {
             format!(
-                "{} lacks secret.key, ca.pem or ca.key; name their folder with --keys",
+                "secret.key, ca.pem or ca.key is missing from {}; specify their directory with \
+                 --keys",
                 folder.display()
             )
         })
@@ -74,8 +75,8 @@ impl Keys {
 /// A folder lacks the keys of a database, or has others.
 pub(crate) fn not_of(database: &DatabaseUrl, folder: &Path) -> anyhow::Error {
     anyhow::anyhow!(
-        "{} does not hold the keys of {database}; copy secret.key, ca.pem and ca.key there from a \
-         coordinator of that database, or name their folder with --keys",
+        "{} does not contain the keys for {database}; copy secret.key, ca.pem and ca.key there \
+         from another coordinator of that database, or specify their directory with --keys",
         folder.display()
     )
 }

@@ -98,7 +98,7 @@ impl ConnectionLimit {
                 Err(error) if is_of_one_connection(&error) => {}
                 Err(error) => {
                     if !std::mem::replace(&mut self.is_failing, true) {
-                        tracing::error!(%error, "no connection can be accepted");
+                        tracing::error!(%error, "cannot accept connections");
                     }
                     // Only until the next attempt, which waits where no client does any more.
                     let _reached = self.intake.limit_reached();

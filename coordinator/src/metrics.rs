@@ -131,20 +131,24 @@ impl Metrics {
             check_now_undelivered: Gauge::default(),
             registry: Registry::default(),
         };
-        registry.register("results", "Results stored", made.results.clone());
+        registry.register(
+            "results",
+            "Check results stored, by region and outcome",
+            made.results.clone(),
+        );
         registry.register(
             "engine_commit_seconds",
-            "From results to acknowledgement",
+            "Time from receiving check results to acknowledging them",
             commit,
         );
         registry.register(
             "notifications",
-            "Attempts to notify",
+            "Notification delivery attempts, by channel and result",
             made.notifications.clone(),
         );
         registry.register(
             "outbox_pending",
-            "Messages that wait",
+            "Notifications pending in the outbox, by channel",
             made.outbox_pending.clone(),
         );
         registry.register("monitors", "Monitors by status", made.monitors.clone());
@@ -153,17 +157,17 @@ impl Metrics {
         registry.register("region_agents", "Agents by region", made.agents.clone());
         registry.register(
             "agent_lateness_seconds",
-            "Greatest lateness of a check that a connected agent last reported",
+            "Longest check start delay in the latest reports of connected agents",
             made.lateness.clone(),
         );
         registry.register(
             "check_now_refused",
-            "Checks outside the slots that the budgets refused",
+            "Unscheduled checks, such as confirmation checks, rejected by rate limits",
             made.check_now_refused.clone(),
         );
         registry.register(
             "check_now_undelivered",
-            "Checks outside the slots that reached no agent",
+            "Unscheduled checks, such as confirmation checks, that reached no agent",
             made.check_now_undelivered.clone(),
         );
         Self { registry, ..made }
@@ -201,10 +205,10 @@ impl HttpMetrics {
 fn of_process(http: &HttpMetrics, leads: bool) -> Registry {
     let mut registry = Registry::with_prefix("vigilmon");
     let build = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
-    registry.register("build", "The build that runs", build);
+    registry.register("build", "Build information", build);
     registry.register(
         "coordinator_leads",
-        "Whether this coordinator leads",
+        "Whether this coordinator is the leader",
         ConstGauge::new(i64::from(leads)),
     );
     http.register(&mut registry);

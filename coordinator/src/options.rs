@@ -36,10 +36,11 @@ const FILTER_DEFAULT: &str = "info";
 /// The flags that `vigilmon up` and `vigilmon-coordinator` share.
 #[derive(Args, Clone, Debug, Default)]
 pub struct Flags {
-    /// The folder that holds everything; made when it does not exist [default: ./vigilmon-data]
+    /// Data directory, created if it does not exist [default: ./vigilmon-data]
     #[arg(long, value_name = "DIR", env = "VIGILMON_DATA")]
     pub data: Option<PathBuf>,
-    /// Keep all data in PostgreSQL, which coordinators can share: postgres://user:password@host/database
+    /// Store all data in PostgreSQL, which several coordinators can share:
+    /// postgres://user:password@host/database [default: the embedded store]
     #[arg(
         long,
         value_name = "URL",
@@ -47,22 +48,24 @@ pub struct Flags {
         hide_env_values = true
     )]
     pub store: Option<String>,
-    /// A file that holds that URL
+    /// Read the PostgreSQL URL from a file
     #[arg(long, value_name = "FILE", env = "VIGILMON_STORE_FILE")]
     pub store_file: Option<PathBuf>,
-    /// The folder with secret.key, ca.pem and ca.key [default: the data folder]
+    /// Directory with secret.key, ca.pem and ca.key [default: the data directory]
     #[arg(long, value_name = "DIR", env = "VIGILMON_KEYS")]
     pub keys: Option<PathBuf>,
-    /// Where other coordinators reach gRPC here [default: the address from which it reaches the database]
+    /// gRPC address that other coordinators use to reach this one [default: the --grpc address;
+    /// for 0.0.0.0 or ::, the local IP address of the database connection]
     #[arg(long, value_name = "HOST:PORT", env = "VIGILMON_ADVERTISE")]
     pub advertise: Option<String>,
-    /// Where pages and probes are served [default: 127.0.0.1:8440]
+    /// Listen address for the web UI, pings and health endpoints [default: 127.0.0.1:8440]
     #[arg(long, value_name = "ADDR", env = "VIGILMON_HTTP")]
     pub http: Option<String>,
-    /// Where agents, the command line and integrations connect, by TLS [default: 127.0.0.1:8441]
+    /// Listen address for gRPC over TLS, used by agents, the CLI and integrations
+    /// [default: 127.0.0.1:8441]
     #[arg(long, value_name = "ADDR", env = "VIGILMON_GRPC")]
     pub grpc: Option<String>,
-    /// Names and addresses in front of this machine by which agents reach gRPC, for its certificate
+    /// Additional hostnames and IP addresses for the gRPC certificate, such as a load balancer's
     #[arg(
         long,
         value_name = "HOST",
@@ -70,10 +73,11 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub grpc_names: Vec<String>,
-    /// The address by which people reach the pages, perhaps with a path; goes into links
+    /// External URL of the web UI, used in links; it can include a path
+    /// [default: the --http address]
     #[arg(long, value_name = "URL", env = "VIGILMON_PUBLIC_URL")]
     pub public_url: Option<String>,
-    /// Networks beyond the public ones that may be reached, such as 10.0.0.0/8
+    /// Allow connections to these non-public networks, such as 10.0.0.0/8
     #[arg(
         long,
         value_name = "CIDR",
@@ -81,7 +85,7 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub allow_net: Vec<String>,
-    /// The mail relay: smtp://host:25?tls=none, smtps://user:password@host
+    /// SMTP server URL, such as smtp://host:25?tls=none or smtps://user:password@host
     #[arg(
         long,
         value_name = "URL",
@@ -89,16 +93,18 @@ pub struct Flags {
         hide_env_values = true
     )]
     pub smtp_url: Option<String>,
-    /// The sender of mails
+    /// Sender address for email notifications
     #[arg(long, value_name = "ADDRESS", env = "VIGILMON_SMTP_FROM")]
     pub smtp_from: Option<String>,
-    /// How this machine names itself to the relay [default: its full name, else its address]
+    /// Hostname sent in the SMTP EHLO command [default: this host's fully qualified name, or its
+    /// IP address]
     #[arg(long, value_name = "NAME", env = "VIGILMON_SMTP_HELLO")]
     pub smtp_hello: Option<String>,
-    /// A file of authorities, PEM, that are trusted for the mail relay too
+    /// PEM file with additional CA certificates to trust for the SMTP server
     #[arg(long, value_name = "FILE", env = "VIGILMON_SMTP_CA_FILE")]
     pub smtp_ca_file: Option<PathBuf>,
-    /// Fetched as long as alerts work, for a watcher outside: a heartbeat's ping URL, say
+    /// Dead man's switch: a URL to request periodically while alerting works, such as an external
+    /// heartbeat's ping URL
     #[arg(
         long,
         value_name = "URL",
@@ -106,13 +112,14 @@ pub struct Flags {
         hide_env_values = true
     )]
     pub alive_url: Option<String>,
-    /// A file that holds that URL
+    /// Read the alive URL from a file
     #[arg(long, value_name = "FILE", env = "VIGILMON_ALIVE_URL_FILE")]
     pub alive_url_file: Option<PathBuf>,
-    /// How often it is fetched [default: 1m]
+    /// Interval between requests to the alive URL [default: 1m]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_ALIVE_EVERY")]
     pub alive_every: Option<String>,
-    /// How long a flapping monitor must stay up before its incident ends; 0s: not at all [default: 20m]
+    /// How long a flapping monitor must stay up before its incident is resolved; 0s disables the
+    /// hold [default: 20m]
     #[arg(
         long,
         value_name = "DURATION",
@@ -120,13 +127,13 @@ pub struct Flags {
         allow_hyphen_values = true
     )]
     pub flap_hold: Option<String>,
-    /// What is logged: a level, or target=level pairs [default: info]
+    /// Log level, or target=level pairs [default: info]
     #[arg(long, value_name = "FILTER", env = "VIGILMON_LOG_FILTER")]
     pub log_filter: Option<String>,
-    /// How log lines look [default: text]
+    /// Log format [default: text]
     #[arg(long, value_name = "text|json", env = "VIGILMON_LOG_FORMAT")]
     pub log_format: Option<String>,
-    /// How many tasks decide side by side
+    /// Number of tasks that evaluate results concurrently [default: 1]
     #[arg(long, value_name = "N", env = "VIGILMON_OWNERS", hide = true)]
     pub owners: Option<usize>,
 }
@@ -134,13 +141,13 @@ pub struct Flags {
 /// The flags that `vigilmon-coordinator` has beside those.
 #[derive(Args, Clone, Debug, Default)]
 pub struct DaemonFlags {
-    /// A file of settings in TOML; flags and environment go over it
+    /// TOML config file; flags and environment variables override it
     #[arg(long, value_name = "FILE", env = "VIGILMON_CONFIG")]
     pub config: Option<PathBuf>,
     /// The shared ones.
     #[command(flatten)]
     pub flags: Flags,
-    /// Regions that exist from the start
+    /// Regions to create at startup
     #[arg(
         long,
         value_name = "A,B,C",
@@ -148,25 +155,26 @@ pub struct DaemonFlags {
         value_delimiter = ','
     )]
     pub regions: Vec<String>,
-    /// Where metrics are served without a token, if anywhere
+    /// Listen address for metrics without authentication [default: disabled]
     #[arg(long, value_name = "ADDR", env = "VIGILMON_METRICS")]
     pub metrics: Option<String>,
-    /// Certificates of the pages, PEM, the server's own first; without them they are plain HTTP
+    /// PEM certificate chain for HTTPS, server certificate first [default: plain HTTP]
     #[arg(long, value_name = "FILE", env = "VIGILMON_HTTP_TLS_CERT_FILE")]
     pub http_tls_cert_file: Option<PathBuf>,
-    /// The key of that certificate, PEM
+    /// PEM private key for the HTTPS certificate
     #[arg(long, value_name = "FILE", env = "VIGILMON_HTTP_TLS_KEY_FILE")]
     pub http_tls_key_file: Option<PathBuf>,
-    /// Certificates for gRPC, shown for the names in them; for others the coordinator has its own
+    /// PEM certificate chain for gRPC, served for the names that it covers; other names use the
+    /// coordinator's own certificate
     #[arg(long, value_name = "FILE", env = "VIGILMON_GRPC_TLS_CERT_FILE")]
     pub grpc_tls_cert_file: Option<PathBuf>,
-    /// The key of that certificate, PEM
+    /// PEM private key for the gRPC certificate
     #[arg(long, value_name = "FILE", env = "VIGILMON_GRPC_TLS_KEY_FILE")]
     pub grpc_tls_key_file: Option<PathBuf>,
-    /// Whether gRPC describes itself to clients that have a token [default: true]
+    /// Enable gRPC server reflection for authenticated clients [default: true]
     #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_REFLECTION")]
     pub reflection: Option<bool>,
-    /// A file that holds the mail relay's URL
+    /// Read the SMTP server URL from a file
     #[arg(long, value_name = "FILE", env = "VIGILMON_SMTP_URL_FILE")]
     pub smtp_url_file: Option<PathBuf>,
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Args;
 use vigilmon_common::id::Epoch;
+use vigilmon_common::plural::counted;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::random;
 
@@ -17,16 +18,16 @@ use crate::secret::{self, SecretKey};
 use crate::store::backup;
 use crate::tls::{CA_FILE, CA_KEY_FILE};
 
-/// Make an empty data folder of a backup, while no coordinator runs on it
+/// Restore a backup into an empty data directory (stop the coordinator first)
 #[derive(Args, Debug)]
 pub struct RestoreArgs {
-    /// The backup, as `vigilmon backup` wrote it
+    /// Backup file created by `vigilmon backup`
     file: PathBuf,
-    /// The data folder to make; it must be empty or not exist
+    /// Data directory to restore into; it must be empty or not exist yet
     #[arg(long, value_name = "DIR", env = "VIGILMON_DATA")]
     data: PathBuf,
-    /// The folder with the secret.key of then, and ca.pem and ca.key if they are kept; the
-    /// backup's own folder when absent
+    /// Directory with the secret.key that was in use at backup time, and optionally ca.pem and
+    /// ca.key [default: the backup file's directory]
     #[arg(long, value_name = "DIR")]
     keys: Option<PathBuf>,
 }
@@ -51,9 +52,9 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let state = &read.state;
     let open = state.incidents.values().filter(|i| i.is_open());
     let said = format!(
-        "restored {}, {}, {}, {}, {} and {} of {} into {}\n\
-         what happened since is not known: tokens that were revoked since are good again, and \
-         incidents that began since open anew\n",
+        "restored {}, {}, {}, {}, {} and {} from the backup of {} into {}\n\
+         Changes made after the backup are lost: tokens revoked since then are valid\n\
+         again, and incidents that started since then open as new incidents.\n",
         counted(state.monitors.len(), "monitor"),
         counted(state.heartbeats.len(), "heartbeat"),
         counted(state.channels.len(), "channel"),
@@ -66,12 +67,6 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let epoch = Epoch::new(SystemClock::shared().now(), random::bytes());
     read.restore(&args.data, &kept, epoch)?;
     Ok(said)
-}
-
-/// `1 monitor`, `2 monitors`.
-fn counted(count: usize, what: &str) -> String {
-    let ending = if count == 1 { "" } else { "s" };
-    format!("{count} {what}{ending}")
 }
 
 /// The folder with the keys: the one that was given, else that of the backup.
@@ -87,12 +82,13 @@ fn keys<'a>(file: &'a Path, given: Option<&'a Path>) -> anyhow::Result<&'a Path>
     }
     match given {
         Some(_) => anyhow::bail!(
-            "{} does not exist; give the folder in which the keys are kept with --keys",
+            "{} does not exist; use --keys to specify the directory that contains the keys",
             key_file.display()
         ),
         None => anyhow::bail!(
-            "the secret.key of when the backup was made is not beside it ({} does not exist); give \
-             the folder in which it is kept, with ca.pem and ca.key where they are kept, with --keys",
+            "secret.key is not in the backup's directory ({} does not exist); use --keys to \
+             specify the directory with the secret.key that was in use at backup time, and \
+             ca.pem and ca.key if you have them",
             key_file.display()
         ),
     }
@@ -111,7 +107,10 @@ mod tests {
 
         let refused = keys(&file, None).unwrap_err().to_string();
         assert!(refused.contains("--keys"), "{refused}");
-        assert!(refused.contains("secret.key of when"), "{refused}");
+        assert!(
+            refused.contains("secret.key is not in the backup's directory"),
+            "{refused}"
+        );
 
         fs::write(beside.path().join(secret::FILE), "").unwrap();
         assert_eq!(keys(&file, None).unwrap(), beside.path());

@@ -52,7 +52,7 @@ struct Inner {
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     /// The file cannot be read or made.
-    #[error("cannot use {}: {error}; give the file to the user that runs Vigilmon", .path.display())]
+    #[error("cannot use {}: {error}; make the user that runs Vigilmon the owner of the file", .path.display())]
     File {
         /// Which file.
         path: PathBuf,
@@ -60,7 +60,7 @@ pub enum KeyError {
         error: io::Error,
     },
     /// Others may read it.
-    #[error("{} may be read by others (mode {mode:03o}); run `chmod 600 {}`", .path.display(), .path.display())]
+    #[error("{} is accessible to other users (mode {mode:03o}); run `chmod 600 {}`", .path.display(), .path.display())]
     Exposed {
         /// Which file.
         path: PathBuf,
@@ -68,7 +68,8 @@ pub enum KeyError {
         mode: u32,
     },
     /// It holds something else.
-    #[error("{} holds no key of Vigilmon's; restore the file from where you keep it apart from the backups", .path.display())]
+    #[error("{} is not a Vigilmon key file; restore it from your copy of the keys (backups do not \
+         include it)", .path.display())]
     Foreign {
         /// Which file.
         path: PathBuf,
@@ -79,13 +80,13 @@ pub enum KeyError {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum OpenError {
     /// Another key sealed it.
-    #[error("it was sealed with another key; restore {FILE} that belongs to these stores")]
+    #[error("it was encrypted with a different key; restore the {FILE} that belongs to this data")]
     OtherKey,
     /// It was changed, or cut short.
-    #[error("it is damaged; restore the stores from a backup")]
+    #[error("it is corrupt; restore the data from a backup")]
     Damaged,
     /// A later version sealed it.
-    #[error("it was sealed in form {0}, which this version does not know; run a newer one")]
+    #[error("it uses encryption format {0}, which this version does not support; upgrade Vigilmon")]
     UnknownForm(u8),
 }
 

@@ -45,7 +45,7 @@ impl Smtp {
             Ok(takes_utf8)
         };
         let looked = tokio::time::timeout(REACH_PATIENCE, looking).await;
-        looked.unwrap_or_else(|_| Err(format!("no answer within {} s", REACH_PATIENCE.as_secs())))
+        looked.unwrap_or_else(|_| Err(format!("no response within {}s", REACH_PATIENCE.as_secs())))
     }
 }
 

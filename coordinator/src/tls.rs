@@ -47,8 +47,8 @@ pub enum TlsError {
     },
     /// A file holds something else.
     #[error(
-        "{path} is damaged: {error}; restore it from a backup, or remove ca.pem and ca.key \
-             to make a new authority, which every agent and command line must then be given"
+        "{path} is corrupt: {error}; restore it from a backup, or delete ca.pem and ca.key to \
+         create a new CA, and then give the new CA certificate to every agent and CLI client"
     )]
     Damaged {
         /// Which.
@@ -57,7 +57,7 @@ pub enum TlsError {
         error: String,
     },
     /// No certificate could be made.
-    #[error("cannot make a certificate: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
     /// The certificate was refused.
     #[error("cannot use the certificate: {0}")]
@@ -137,7 +137,7 @@ impl Authority {
         let (cert, key) = self.sign(names)?;
         let text = format!("{head}{}{}", cert.pem(), key.serialize_pem());
         write(&path, text.as_bytes(), 0o600)?;
-        tracing::info!(names = names.join(" "), "certificate of gRPC made");
+        tracing::info!(names = names.join(" "), "gRPC certificate created");
         served(&cert, &key)
     }
 

@@ -1,5 +1,5 @@
-# The programs in two images: the targets are `coordinator` and `agent`. Built in the repository's
-# root: docker build -f deploy/docker/Dockerfile --target coordinator -t vigilmon-coordinator .
+# Builds two images, with the targets `coordinator` and `agent`. Run this in the repository root:
+# docker build -f deploy/docker/Dockerfile --target coordinator -t vigilmon-coordinator .
 
 FROM rust:1.95-trixie AS build
 WORKDIR /src

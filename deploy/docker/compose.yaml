@@ -1,12 +1,12 @@
-# A coordinator and the agents of three regions on one machine, to try how they work together. In
-# deploy/docker, in this order:
+# Runs a coordinator and agents for three regions on one host, for evaluation. Run these commands
+# in deploy/docker, in this order:
 #
 #   docker compose up -d --build --wait coordinator
 #   docker compose exec -T coordinator sh -s us-east eu-west ap-southeast <tokens.sh
 #   docker compose up -d
 #
-# The second makes a token for each region's agents, once. Then http://localhost:8440 has the pages,
-# and the command line is: docker compose exec coordinator vigilmon monitor list
+# The second command creates an agent token for each region and is needed only once. The dashboard
+# is at http://localhost:8440. To use the CLI: docker compose exec coordinator vigilmon monitor list
 
 name: vigilmon
 
@@ -22,7 +22,7 @@ x-agent: &agent
   build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: agent}
   depends_on: {coordinator: {condition: service_healthy}}
   volumes: ["agents:/agents:ro"]
-  # Lets it send pings without privileges.
+  # Allows ping checks without privileges.
   sysctls: {net.ipv4.ping_group_range: "0 2147483647"}
 
 services:
@@ -30,7 +30,7 @@ services:
     <<: *service
     image: vigilmon-coordinator
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: coordinator}
-    # The name that agents call; its certificate names it.
+    # Agents connect to this hostname, which the coordinator includes in its certificate.
     hostname: coordinator
     environment:
       VIGILMON_PUBLIC_URL: "http://localhost:8440"

@@ -1,5 +1,5 @@
-# Runs in the coordinator's container: puts a token for each region named, and the coordinator's
-# authority, into the folder that the agents' containers read. A token that is there is kept.
+# Runs in the coordinator's container. Writes an agent token for each region in the arguments, and
+# the CA certificate, to the volume that the agents read. Existing tokens are kept.
 set -eu
 umask 077
 for region in "$@"; do

@@ -15,14 +15,14 @@ use crate::options::Options;
 
 mod check;
 
-/// Checks targets from one region for a Vigilmon coordinator.
+/// Run checks from one region and send the results to a Vigilmon coordinator.
 #[derive(Clone, Debug, Default, Parser)]
 #[command(name = "vigilmon-agent", version, about)]
 pub struct Flags {
-    /// A file of settings in TOML; flags and environment go over it
+    /// Config file (TOML); flags and environment variables override it
     #[arg(long, value_name = "FILE", env = "VIGILMON_CONFIG")]
     pub config: Option<PathBuf>,
-    /// Coordinator, such as https://coordinator.example.org:8441; several are tried in turn
+    /// Coordinator URL, such as https://coordinator.example.org:8441; repeat to try several in turn
     #[arg(
         long,
         env = "VIGILMON_COORDINATOR",
@@ -30,19 +30,19 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub coordinator: Vec<String>,
-    /// Region that this agent votes for, such as eu-west
+    /// Region that this agent runs checks from, such as eu-west
     #[arg(long, env = "VIGILMON_REGION")]
     pub region: Option<String>,
-    /// Name of this agent, kept over restarts [default: the host name]
+    /// Agent name; keep it the same across restarts [default: the hostname]
     #[arg(long, env = "VIGILMON_NAME")]
     pub name: Option<String>,
-    /// Authorities that may vouch for the coordinator, PEM [default: the system's]
+    /// CA certificates (PEM) for verifying the coordinator [default: the system trust store]
     #[arg(long, env = "VIGILMON_CA_FILE", value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
-    /// File that holds the agent token; the token itself goes into VIGILMON_AGENT_TOKEN
+    /// File that contains the agent token; alternatively, set VIGILMON_AGENT_TOKEN to the token
     #[arg(long, env = "VIGILMON_AGENT_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Private or loopback range that may be checked
+    /// Allow checks of this private or loopback address range; repeatable [default: none]
     #[arg(
         long,
         env = "VIGILMON_ALLOW_NET",
@@ -50,7 +50,8 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub allow_net: Vec<String>,
-    /// Servers that are asked when a target is silent; if none answers, the agent is blind and does not vote
+    /// Reference targets to test when a monitored target does not respond. If none responds, the
+    /// agent is blind and does not vote [default: none]
     #[arg(
         long,
         env = "VIGILMON_REFERENCES",
@@ -58,22 +59,23 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub references: Vec<String>,
-    /// Checks at once [default: 512]
+    /// Maximum number of concurrent checks [default: 512]
     #[arg(long, env = "VIGILMON_CHECKS", value_name = "N")]
     pub checks: Option<String>,
-    /// Where /metrics, /health/live and /health/ready are served, if anywhere
+    /// Listen address for /metrics, /health/live and /health/ready [default: disabled]
     #[arg(long, env = "VIGILMON_METRICS", value_name = "ADDR")]
     pub metrics: Option<String>,
-    /// What is logged: a level, or target=level pairs [default: info]
+    /// Log level, or a list of target=level pairs [default: info]
     #[arg(long, env = "VIGILMON_LOG_FILTER", value_name = "FILTER")]
     pub log_filter: Option<String>,
-    /// How log lines look [default: text]
+    /// Log format [default: text]
     #[arg(long, env = "VIGILMON_LOG_FORMAT", value_name = "text|json")]
     pub log_format: Option<String>,
-    /// Check the configuration and start nothing; exits 0 when it is good, else 2
+    /// Validate the configuration and exit (status 0 if valid, 2 if not)
     #[arg(long)]
     pub check_config: bool,
-    /// Ask the agent that runs with this configuration whether it lives; exits 0 or 1
+    /// Query the liveness endpoint of the agent running with this configuration and exit (status 0
+    /// if live, 1 if not)
     #[arg(long, conflicts_with = "check_config")]
     pub health: bool,
 }

@@ -80,15 +80,15 @@ async fn metrics(State(seen): State<Seen>) -> impl IntoResponse {
 pub async fn ask(listen: SocketAddr) -> anyhow::Result<()> {
     let address = from_here(listen);
     let asked = tokio::time::timeout(PATIENCE, status(address)).await;
-    let within = format!("no answer from {address} within {} s", PATIENCE.as_secs());
+    let within = format!("no response from {address} within {}s", PATIENCE.as_secs());
     let status = asked.context(within)??;
-    anyhow::ensure!(status.is_success(), "{address} answers {status}");
+    anyhow::ensure!(status.is_success(), "{address} returned {status}");
     Ok(())
 }
 
 async fn status(address: SocketAddr) -> anyhow::Result<StatusCode> {
     let stream = TcpStream::connect(address).await;
-    let stream = stream.with_context(|| format!("nobody listens on {address}"))?;
+    let stream = stream.with_context(|| format!("cannot connect to {address}"))?;
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let request = http::Request::get("/health/live")

@@ -101,7 +101,7 @@ impl Agent {
         let (sender, status) = watch::channel(Status::default());
         let (control, orders) = mpsc::channel(control::ORDERS_MAX);
         let metrics = Arc::new(Metrics::new(options.region.as_str()));
-        info!(agent = %options.name, region = %options.region, "agent starts");
+        info!(agent = %options.name, region = %options.region, "agent starting");
         let capabilities = probe.capabilities().into_iter();
         let runner = Runner::new(Parts {
             probe,

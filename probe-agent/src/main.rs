@@ -57,7 +57,7 @@ fn main() -> ExitCode {
 async fn ask(plan: &Plan) -> anyhow::Result<()> {
     let listen = plan
         .metrics
-        .context("an agent answers where --metrics says; it is not set")?;
+        .context("--health requires the agent's listen address; set --metrics")?;
     http::ask(listen).await
 }
 
@@ -67,7 +67,10 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
     let mut hangups = Hangups::listen()?;
     let listener = match plan.metrics {
         Some(address) => Some(TcpListener::bind(address).await.with_context(|| {
-            format!("cannot listen on {address}; stop what listens there, or set --metrics")
+            format!(
+                "cannot listen on {address}; stop the process that uses this address, or \
+                change --metrics"
+            )
         })?),
         None => None,
     };
@@ -91,7 +94,10 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
     };
     service::stopping();
     agent.stop().await;
-    anyhow::ensure!(left.is_none(), "this agent shall not connect any more");
+    anyhow::ensure!(
+        left.is_none(),
+        "the coordinator instructed this agent not to reconnect"
+    );
     anyhow::ensure!(!supervisor.has_failed(), "a task failed");
     Ok(())
 }
@@ -107,8 +113,8 @@ async fn reload(flags: &Flags, around: &Surroundings, control: &Control, logs: &
         anyhow::Ok(())
     };
     match changed.await {
-        Ok(()) => tracing::info!("token, authorities and log filter read again"),
-        Err(error) => tracing::error!(%error, "settings not read again: all stays as it was"),
+        Ok(()) => tracing::info!("token, CA certificates and log filter reloaded"),
+        Err(error) => tracing::error!(%error, "reload failed, keeping the current settings"),
     }
     service::ready();
 }

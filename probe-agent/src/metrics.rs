@@ -37,21 +37,33 @@ impl Metrics {
         let mut registry = Registry::with_prefix("vigilmon");
         let version = ("version", env!("CARGO_PKG_VERSION").to_owned());
         let build = Info::new(vec![version, ("region", region.to_owned())]);
-        registry.register("build", "The build that runs", build);
+        registry.register("build", "Version and region of the running agent", build);
         let (checks, [connected, monitors, running, unacked, dropped]) =
             (Family::default(), std::array::from_fn(|_| Gauge::default()));
         let family: &Family<OutcomeLabel, Counter> = &checks;
-        registry.register("agent_checks", "Checks made, by outcome", family.clone());
+        registry.register(
+            "agent_checks",
+            "Completed checks, by outcome",
+            family.clone(),
+        );
         for (name, help, gauge) in [
             (
                 "connected",
-                "1 while a session with a coordinator stands",
+                "Whether the agent has a session with a coordinator (1) or not (0)",
                 &connected,
             ),
-            ("monitors", "Monitors that it checks", &monitors),
-            ("checks_running", "Checks under way", &running),
-            ("results_unacked", "Results not acknowledged yet", &unacked),
-            ("results_dropped", "Results lost for want of room", &dropped),
+            ("monitors", "Monitors assigned to this agent", &monitors),
+            ("checks_running", "Checks in progress", &running),
+            (
+                "results_unacked",
+                "Results not yet acknowledged by the coordinator",
+                &unacked,
+            ),
+            (
+                "results_dropped",
+                "Results dropped because the buffer was full",
+                &dropped,
+            ),
         ] {
             let gauge: &Gauge = gauge;
             registry.register(format!("agent_{name}"), help, gauge.clone());

@@ -36,16 +36,16 @@ pub struct Coordinators(Vec<Url>);
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidCoordinator {
     /// None was given.
-    #[error("an agent needs at least one coordinator")]
+    #[error("at least one coordinator URL is required")]
     None,
     /// Not a URL.
-    #[error("`{0}` is not a URL")]
+    #[error("`{0}` is not a valid URL")]
     NotAUrl(String),
     /// Without TLS the token would be readable on the way.
-    #[error("`{0}` is not https: an agent shows its token")]
+    #[error("`{0}` must use https to protect the agent token")]
     NotHttps(String),
     /// More than scheme, host and port.
-    #[error("`{0}` has more than a scheme, a host and a port")]
+    #[error("the URL for `{0}` must contain only a scheme, host and port")]
     TooMuch(String),
 }
 

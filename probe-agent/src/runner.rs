@@ -188,7 +188,7 @@ impl<P: Probe> Runner<P> {
                 self.dialer = *dialer;
                 // The present session stands by the former token, which may be revoked next.
                 if is_new && self.connection.is_some() {
-                    self.lost(false, "a new token was read");
+                    self.lost(false, "reconnecting with the new token");
                 }
             }
             Turn::Time => {
@@ -223,7 +223,7 @@ impl<P: Probe> Runner<P> {
                 self.session(agent::Input::BackfillAcked(ack));
             }
             Happened::BackfillEnded(error) if of_backfill => {
-                warn!(error, "back-fill ended early");
+                warn!(error, "backfill ended early");
                 self.backfill = None;
                 let jitter = random::fraction();
                 self.session(agent::Input::BackfillEnded { jitter });
@@ -243,11 +243,11 @@ impl<P: Probe> Runner<P> {
         match message {
             CoordinatorMessage::Welcome(welcome) => {
                 let (agent, session) = (welcome.agent, welcome.session);
-                info!(%agent, %session, coordinator, "session stands");
+                info!(%agent, %session, coordinator, "session established");
             }
             CoordinatorMessage::GoAway { window, why } => {
                 let window_ms = window.as_millis();
-                info!(reason = ?why, window_ms, coordinator, "coordinator ends the session");
+                info!(reason = ?why, window_ms, coordinator, "coordinator is closing the session");
             }
             _ => {}
         }
@@ -262,7 +262,7 @@ impl<P: Probe> Runner<P> {
             warn!(coordinator, error, "session lost");
             self.warnings = Warnings::default();
         } else if refused {
-            warn!(coordinator, error, "coordinator refuses this agent");
+            warn!(coordinator, error, "coordinator rejected this agent");
         } else if self.warnings.is_news(&coordinator, error, now) {
             warn!(coordinator, error, "cannot reach the coordinator");
         }
@@ -317,6 +317,6 @@ impl<P: Probe> Runner<P> {
             }
         };
         let closed = tokio::time::timeout(CLOSE_WITHIN, closed).await.is_ok();
-        info!(closed, unacked = self.session.unacked(), "agent ends");
+        info!(closed, unacked = self.session.unacked(), "agent stopped");
     }
 }

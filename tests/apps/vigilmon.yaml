@@ -1,7 +1,7 @@
-# Both applications and their jobs, watched by one file: `vigilmon apply -f vigilmon.yaml`.
+# Monitors the Litestar and Flask applications and their jobs: `vigilmon apply -f vigilmon.yaml`.
 #
-# Where they are, and where messages go, comes from the environment. What is critical goes to mail
-# and Slack; what nobody has taken a while later, to whoever is on call.
+# The application and channel URLs come from environment variables. Critical incidents are sent to
+# email and Slack, and escalate to the on-call webhook unless they are acknowledged in 15 seconds.
 
 channels:
   - {name: ops-mail, email: {to: [ops@example.com]}}
@@ -14,47 +14,47 @@ routes:
     to: [ops-mail, ops-slack]
     then: [{after: 15s, to: [on-call]}]
 
-x-usual: &usual
+x-defaults: &defaults
   every: 1s
   timeout: 1s
   severity: critical
 
 monitors:
-  - <<: *usual
+  - <<: *defaults
     name: litestar
     labels: {app: litestar}
     http:
       url: ${LITESTAR}/health
       expect_status: 200
       json: ['$.status == "ok"', '$.checks.database == "ok"']
-  - <<: *usual
+  - <<: *defaults
     name: litestar-report
     labels: {app: litestar}
     http: {url: "${LITESTAR}/health/report", contains: '"status":"ok"'}
-  - <<: *usual
+  - <<: *defaults
     name: litestar-live
     labels: {app: litestar}
     severity: warning
     http: {url: "${LITESTAR}/health/live", expect_status: 200}
 
-  - <<: *usual
+  - <<: *defaults
     name: flask
     labels: {app: flask}
     http:
       url: ${FLASK}/health
       expect_status: 200
       json: ['$.status == "ok"', '$.checks.redis == "ok"']
-  - <<: *usual
+  - <<: *defaults
     name: flask-report
     labels: {app: flask}
     http: {url: "${FLASK}/health/report", contains: '"status":"ok"'}
-  - <<: *usual
+  - <<: *defaults
     name: flask-live
     labels: {app: flask}
     severity: warning
     http: {url: "${FLASK}/health/live", expect_status: 200}
 
-# Where the jobs ping, `vigilmon heartbeat show NAME` says: it is a secret, and stands in no file.
+# Ping URLs are secrets and are not part of this file. `vigilmon heartbeat show NAME` prints them.
 heartbeats:
   - {name: nightly_cleanup, every: 25h, labels: {app: litestar}}
   - {name: sync_inventory, every: 5m, grace: 2m, labels: {app: flask}}

@@ -99,7 +99,7 @@ impl Application {
                 .env("REDIS_URL", format!("redis://127.0.0.1:{nowhere}/0"))
                 .env("HEARTBEAT_URL", heartbeat)
                 .env("JOB_SECONDS", "0.5")
-                .env("JOB_MANNER", folder.join(MANNER))
+                .env("JOB_FAULT_FILE", folder.join(MANNER))
         })
     }
 

@@ -19,9 +19,11 @@ pub fn text(path: &Path, most: u64) -> Result<String> {
     // A pipe has no length to ask for.
     File::open(path)?.take(most + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > most {
-        return Err(Error::other(format!("it is longer than {most} bytes")));
+        return Err(Error::other(format!(
+            "the file is larger than {most} bytes"
+        )));
     }
-    let text = text::decode(&bytes).map_err(|error| Error::other(format!("it {error}")))?;
+    let text = text::decode(&bytes).map_err(|error| Error::other(format!("the file {error}")))?;
     Ok(text.into_owned())
 }
 
@@ -31,7 +33,7 @@ pub fn text(path: &Path, most: u64) -> Result<String> {
 /// As [`text()`]; and the file is empty, or has several lines.
 pub fn value(path: &Path) -> Result<String> {
     let text = text(path, VALUE_MAX)?;
-    let value = text::value(&text).map_err(|error| Error::other(format!("it {error}")))?;
+    let value = text::value(&text).map_err(|error| Error::other(format!("the file {error}")))?;
     Ok(value.to_owned())
 }
 
@@ -62,10 +64,10 @@ mod tests {
         }
         let long = vec![b'x'; 70_000];
         for (bytes, said) in [
-            (&b" \n"[..], "it is empty"),
-            (b"hunter2\nhunter3", "it has several lines"),
-            (b"hunter2\xe4", "it is not in UTF-8"),
-            (&long, "it is longer than 65536 bytes"),
+            (&b" \n"[..], "the file is empty"),
+            (b"hunter2\nhunter3", "the file contains multiple lines"),
+            (b"hunter2\xe4", "the file is not valid UTF-8"),
+            (&long, "the file is larger than 65536 bytes"),
         ] {
             let refused = read(bytes).unwrap_err();
             assert!(refused.starts_with(said), "{refused}");

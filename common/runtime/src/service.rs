@@ -53,14 +53,16 @@ where
         match tokio::time::timeout(every, alive()).await {
             Ok(true) => sign(),
             // The service manager ends us unless this gets better.
-            Ok(false) | Err(_) => tracing::error!("no answer from the part that does the work"),
+            Ok(false) | Err(_) => {
+                tracing::error!("internal health check failed; skipping the watchdog notification")
+            }
         }
     }
 }
 
 fn tell(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(%error, "cannot tell the service manager");
+        tracing::warn!(%error, "cannot notify the service manager");
     }
 }
 

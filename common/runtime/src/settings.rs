@@ -14,6 +14,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use toml::de::{DeTable, DeValue};
+use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::{scalar, text};
 
@@ -57,11 +58,8 @@ pub fn complaint(program: &str, problems: &Problems) -> String {
     for problem in problems.as_slice() {
         text.push_str(&format!("  {problem}\n"));
     }
-    let count = match problems.as_slice().len() {
-        1 => "1 problem".to_owned(),
-        count => format!("{count} problems"),
-    };
-    text + &format!("{count}; nothing was started\n")
+    let count = counted(problems.as_slice().len(), "problem");
+    text + &format!("found {count}; not starting\n")
 }
 
 /// What a file says, taken apart; without a file it says nothing.
@@ -101,11 +99,11 @@ impl Settings {
             Ok(text) => Self::parse(path, &text),
             Err(error) => {
                 let mut settings = Self::default();
-                let remedy = "name a file in TOML that this user may read";
+                let remedy = "specify a readable TOML file";
                 let field = path.display().to_string();
                 settings
                     .problems
-                    .add(field, format!("cannot read it: {error}"), remedy);
+                    .add(field, format!("cannot read the file: {error}"), remedy);
                 settings
             }
         }
@@ -124,8 +122,13 @@ impl Settings {
             let line = lines.of(error.span().unwrap_or_default());
             let field = format!("{}:{line}", path.display());
             let found = text.lines().nth(line - 1).and_then(text::Lookalike::first);
-            let remedy = found
-                .map(|(at, one)| format!("its character {} is {one}: {}", at + 1, one.remedy()));
+            let remedy = found.map(|(at, one)| {
+                format!(
+                    "character {} of the line is {one}: {}",
+                    at + 1,
+                    one.remedy()
+                )
+            });
             settings
                 .problems
                 .add(field, error.message(), remedy.unwrap_or_default());
@@ -136,7 +139,7 @@ impl Settings {
 
     /// A text.
     pub fn text(&mut self, key: &str) -> Option<Given<String>> {
-        self.take(key, "a text in quotes", |value| match value {
+        self.take(key, "a quoted string", |value| match value {
             Value::Text(text) => Some(text),
             _ => None,
         })
@@ -176,7 +179,7 @@ impl Settings {
 
     /// A whole number, as text: flags bring it so.
     pub fn number(&mut self, key: &str) -> Option<Given<String>> {
-        self.take(key, "a whole number", |value| match value {
+        self.take(key, "an integer", |value| match value {
             Value::Number(number) => Some(number.to_string()),
             // Templates put quotes around numbers and truths.
             Value::Text(text) => scalar::count(&text).map(|number| number.to_string()),
@@ -195,7 +198,7 @@ impl Settings {
 
     /// A list of texts, each with its own line; a single text is a list of one.
     pub fn texts(&mut self, key: &str) -> Vec<Given<String>> {
-        let wanted = "a list of texts, such as [\"a\", \"b\"]";
+        let wanted = "a list of strings, such as [\"a\", \"b\"]";
         let line = self.values.get(key).map_or(1, |entry| entry.line);
         let list = self.take(key, wanted, |value| match value {
             Value::List(list) => {
@@ -243,7 +246,8 @@ impl Settings {
         };
         for (key, line) in &self.sections {
             if !is_section(key) && !self.known.contains(&without_index(key)) {
-                let remedy = "there is no such section here".to_owned();
+                let remedy =
+                    "check the spelling of the section name, or remove the section".to_owned();
                 unknown.insert(*line, (key.clone(), remedy));
             }
         }
@@ -256,7 +260,7 @@ impl Settings {
                 continue;
             }
             let remedy = if is_section(key) {
-                format!("it is a section: write [{key}] and its keys below that")
+                format!("this is a section: add a [{key}] header and put its keys below it")
             } else {
                 self.like(key)
             };
@@ -264,7 +268,7 @@ impl Settings {
         }
         for (line, (key, remedy)) in unknown {
             let field = self.place(line, &key);
-            self.problems.add(field, "is not known", remedy);
+            self.problems.add(field, "unknown setting", remedy);
         }
         self.problems
     }
@@ -280,7 +284,7 @@ impl Settings {
             name.filter(|name| !name.contains(['.', '[']))
         });
         let names: Vec<&str> = beside.collect();
-        format!("known here: {}", names.join(", "))
+        format!("valid keys: {}", names.join(", "))
     }
 
     fn take<T>(
@@ -293,7 +297,7 @@ impl Settings {
         if let Some(line) = self.sections.get(key) {
             let field = self.place(*line, key);
             self.problems
-                .add(field, "is a section here", format!("write {wanted}"));
+                .add(field, "unexpected section", format!("use {wanted}"));
             return None;
         }
         let Entry { line, value } = self.values.remove(key)?;
@@ -301,9 +305,9 @@ impl Settings {
         let sort = value.sort();
         let value = read(value);
         if value.is_none() {
-            let message = format!("is {sort}");
+            let message = format!("found {sort}");
             self.problems
-                .add(place.as_str(), message, format!("write {wanted}"));
+                .add(place.as_str(), message, format!("use {wanted}"));
         }
         value.map(|value| Given { value, place })
     }
@@ -352,7 +356,7 @@ impl Value {
             DeValue::Boolean(truth) => Self::Truth(*truth),
             DeValue::Integer(number) => {
                 let parsed = i64::from_str_radix(number.as_str(), number.radix());
-                parsed.map_or(Self::Other("a number that is too large"), Self::Number)
+                parsed.map_or(Self::Other("an integer that is out of range"), Self::Number)
             }
             DeValue::Array(list) => Self::List(
                 list.iter()
@@ -362,7 +366,7 @@ impl Value {
                     })
                     .collect(),
             ),
-            DeValue::Float(_) => Self::Other("a number with a fraction"),
+            DeValue::Float(_) => Self::Other("a floating-point number"),
             DeValue::Datetime(_) => Self::Other("a date"),
             DeValue::Table(_) => Self::Other("a section"),
         }
@@ -370,9 +374,9 @@ impl Value {
 
     const fn sort(&self) -> &'static str {
         match self {
-            Self::Text(_) => "a text",
-            Self::Number(_) => "a number",
-            Self::Truth(_) => "true or false",
+            Self::Text(_) => "a string",
+            Self::Number(_) => "an integer",
+            Self::Truth(_) => "a boolean",
             Self::List(_) => "a list",
             Self::Other(sort) => sort,
         }

@@ -45,7 +45,7 @@ impl Signals {
             tracing::info!(signal = name, "stopping");
             cancelled.cancel();
             let name = self.next().await;
-            tracing::warn!(signal = name, "stopping at once");
+            tracing::warn!(signal = name, "stopping immediately");
             std::process::exit(130);
         });
         stop

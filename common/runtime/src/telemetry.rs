@@ -22,7 +22,9 @@ pub enum Format {
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidLogging {
     /// The filter is none.
-    #[error("log filter `{filter}`: {error}; write a level, or target=level pairs with commas")]
+    #[error(
+        "invalid log filter `{filter}`: {error}; use a level or comma-separated target=level pairs"
+    )]
     Filter {
         /// What was given.
         filter: String,

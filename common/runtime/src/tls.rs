@@ -15,11 +15,13 @@ pub fn install_provider() {
 }
 
 /// What to do where [`refused_name`] finds one.
-pub const NAME_REMEDY: &str = "add it to `names` in [grpc] of the coordinator's settings \
-     (VIGILMON_GRPC_NAMES) and restart the coordinator, or connect by a name in its certificate";
+pub const NAME_REMEDY: &str = "add the name to `names` in the [grpc] section of the coordinator's config file (or to \
+     VIGILMON_GRPC_NAMES) and restart the coordinator, or connect using a name that is in its \
+     certificate";
 
 /// What to do where [`is_plain`] holds of a coordinator.
-pub const PLAIN_REMEDY: &str = "is that the port of its pages? gRPC has 8441 unless told otherwise";
+pub const PLAIN_REMEDY: &str =
+    "check that this is the gRPC port (8441 by default), not the HTTP port";
 
 /// The name or address by which a server was called and that its certificate does not have, where that
 /// is why a connection failed.
@@ -31,7 +33,7 @@ pub fn refused_name(error: &(dyn Error + 'static)) -> Option<String> {
             Some(expected.to_str().into_owned())
         }
         rustls::Error::InvalidCertificate(NotValidForName) => {
-            Some("the name by which it was called".to_owned())
+            Some("the requested hostname".to_owned())
         }
         _ => None,
     }
@@ -87,7 +89,7 @@ pub enum InvalidPem {
         error: std::io::Error,
     },
     /// It holds no PEM block of that sort.
-    #[error("{what} holds no {sort} in PEM form")]
+    #[error("{what} contains no PEM-encoded {sort}")]
     Empty {
         /// Which file or setting.
         what: String,

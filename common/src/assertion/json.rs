@@ -64,19 +64,19 @@ pub enum InvalidJsonAssertion {
     #[error("the assertion is longer than {JSON_ASSERTION_MAX} bytes")]
     TooLong,
     /// Without an operator.
-    #[error("`{0}` has none of == != < <= > >= contains exists after its path")]
+    #[error("`{0}` has no operator after the path (==, !=, <, <=, >, >=, contains or exists)")]
     NoOperator(String),
     /// The path was refused before it was parsed.
     #[error(transparent)]
     Refused(#[from] Refused),
     /// The path is none.
-    #[error("`{0}` is not a JSONPath: {1}")]
+    #[error("`{0}` is not a valid JSONPath: {1}")]
     Path(String, String),
     /// The value is no JSON.
-    #[error("`{0}` is not a JSON value; put texts in double quotes")]
+    #[error("`{0}` is not a valid JSON value; put strings in double quotes")]
     Value(String),
     /// `exists` takes no value.
-    #[error("`exists` takes no value, but `{0}` follows")]
+    #[error("unexpected value `{0}` after `exists`")]
     ValueAfterExists(String),
 }
 

@@ -233,11 +233,11 @@ impl Assertion<'_> {
             Self::Contains(text) => contains(text, seen),
             Self::NotContains(text) => seen.text().contains(text).then(|| {
                 let said = format!("body contains `{text}`");
-                Failure::new(ReasonCode::HttpBody, said, "the body contains it")
+                Failure::new(ReasonCode::HttpBody, said, "found in the body")
             }),
             Self::Matches(pattern) => (!pattern.is_match(seen.text())).then(|| {
                 let said = format!("body does not match `{}`", pattern.as_str());
-                not_met(seen, ReasonCode::HttpBody, said, "the body does not match")
+                not_met(seen, ReasonCode::HttpBody, said, "no match in the body")
             }),
             Self::Json(assertion) => json(assertion, seen),
             Self::MaxLatency(limit) => slower(*limit, seen.answer.took)
@@ -253,7 +253,7 @@ fn status(spec: &HttpSpec, answer: &Answer<'_>) -> Option<Failure> {
     }
     let said = format!("{} {}", answer.status, answer.phrase);
     let said = said.trim_end().to_owned();
-    let evidence = format!("was {}", answer.status);
+    let evidence = format!("got {}", answer.status);
     Some(Failure::new(ReasonCode::HttpStatus, said, evidence))
 }
 
@@ -271,16 +271,19 @@ fn header(expected: &ExpectHeader, answer: &Answer<'_>) -> Option<Failure> {
         return None;
     }
     let (said, evidence) = match values().next() {
-        None => (format!("no header {name}"), "not there".to_owned()),
+        None => (
+            format!("header {name} is missing"),
+            "header is missing".to_owned(),
+        ),
         Some(_) if redact::is_secret_header(name) => (
-            format!("{name} is not as expected"),
-            "another value".to_owned(),
+            format!("header {name} does not have the expected value"),
+            "got a different value".to_owned(),
         ),
         Some(seen) => {
             let seen: String = seen.chars().take(100).collect();
             (
-                format!("{name} is `{seen}`, not `{value}`"),
-                format!("was `{seen}`"),
+                format!("header {name} is `{seen}`, expected `{value}`"),
+                format!("got `{seen}`"),
             )
         }
     };
@@ -300,13 +303,13 @@ fn contains(keyword: &str, seen: &Seen<'_>) -> Option<Failure> {
             seen,
             ReasonCode::HttpBody,
             said,
-            "the body does not contain it",
+            "not found in the body",
         ));
     };
     let mut failure = Failure::new(
         ReasonCode::HttpBody,
-        format!("{said}, but would if white space did not count"),
-        "it would match but for white space",
+        format!("{said} (only the whitespace differs)"),
+        "only the whitespace differs",
     );
     failure.hint = white_space::hint(document, keyword);
     Some(failure)
@@ -315,7 +318,7 @@ fn contains(keyword: &str, seen: &Seen<'_>) -> Option<Failure> {
 fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
     let text = assertion.as_str();
     let Some(document) = seen.json() else {
-        let said = format!("body is not JSON, so `{text}` cannot hold");
+        let said = format!("body is not JSON, so `{text}` cannot be evaluated");
         return Some(not_met(
             seen,
             ReasonCode::HttpJson,
@@ -326,15 +329,15 @@ fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
     match assertion.judge(document) {
         Held::Yes => None,
         Held::NothingSelected => {
-            let said = format!("`{text}` does not hold: nothing is there");
-            Some(Failure::new(ReasonCode::HttpJson, said, "nothing is there"))
+            let said = format!("`{text}` failed: path not found");
+            Some(Failure::new(ReasonCode::HttpJson, said, "path not found"))
         }
         Held::Was(node) => {
-            let said = format!("`{text}` does not hold: was {node}");
+            let said = format!("`{text}` failed: got {node}");
             Some(Failure::new(
                 ReasonCode::HttpJson,
                 said,
-                format!("was {node}"),
+                format!("got {node}"),
             ))
         }
     }
@@ -348,15 +351,15 @@ fn not_met(seen: &Seen<'_>, code: ReasonCode, said: String, evidence: &str) -> F
     let read = seen.answer.body.len();
     Failure::new(
         ReasonCode::HttpBodyTruncated,
-        format!("{said} in the first {read} bytes, more was not read"),
-        format!("{evidence} in the first {read} bytes"),
+        format!("{said} (only the first {read} bytes were read)"),
+        format!("{evidence} (only the first {read} bytes were read)"),
     )
 }
 
 fn slower(limit: Duration, took: Duration) -> Option<String> {
     let said = || {
         format!(
-            "took {}, over {}",
+            "took {}, exceeding {}",
             duration::rounded(took),
             duration::format(limit)
         )

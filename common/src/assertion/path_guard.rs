@@ -22,13 +22,13 @@ pub enum Refused {
     #[error("the path is longer than {PATH_MAX} bytes")]
     TooLong,
     /// Too deep.
-    #[error("the path nests brackets deeper than {DEPTH_MAX}")]
+    #[error("the path has more than {DEPTH_MAX} levels of nested brackets")]
     TooDeep,
     /// Brackets do not pair.
-    #[error("the path's brackets and quotes do not pair")]
+    #[error("the path has unbalanced brackets or quotes")]
     Unpaired,
     /// Too costly to evaluate.
-    #[error("the path could select far too much: {0}")]
+    #[error("the path is too expensive to evaluate: {0}")]
     TooCostly(&'static str),
 }
 
@@ -126,18 +126,21 @@ impl Seen {
     fn cost(&self, path: &str) -> Result<(), Refused> {
         let regex = path.contains("match") || path.contains("search");
         let too_costly = [
-            (self.descents > DESCENTS_MAX, "more than two `..`"),
-            (self.unions > UNIONS_MAX, "too many `,`"),
+            (self.descents > DESCENTS_MAX, "more than two `..` operators"),
+            (self.unions > UNIONS_MAX, "too many `,` selectors"),
             (
                 self.unions > 1 && self.descents > 0,
-                "`,` together with `..`",
+                "`,` selectors combined with `..`",
             ),
             (
                 self.deepest_filter > FILTERS_MAX,
-                "filters in filters in filters",
+                "filters nested more than two levels deep",
             ),
             (self.roots > 1, "`$` inside a filter"),
-            (regex && path.contains('{'), "repetition in an expression"),
+            (
+                regex && path.contains('{'),
+                "counted repetition in a regular expression",
+            ),
         ];
         match too_costly.into_iter().find(|(holds, _)| *holds) {
             Some((_, why)) => Err(Refused::TooCostly(why)),

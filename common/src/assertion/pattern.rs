@@ -17,13 +17,13 @@ pub struct Pattern(regex::Regex);
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidPattern {
     /// Too long.
-    #[error("the expression is longer than {PATTERN_MAX} bytes")]
+    #[error("the regular expression is longer than {PATTERN_MAX} bytes")]
     TooLong,
     /// It would need too much memory.
-    #[error("`{0}` needs too much memory; repeat less")]
+    #[error("`{0}` requires too much memory; use smaller repetition counts")]
     TooLarge(String),
     /// Not an expression.
-    #[error("`{0}` is not a regular expression: {1}")]
+    #[error("`{0}` is not a valid regular expression: {1}")]
     Syntax(String, String),
 }
 
@@ -103,7 +103,10 @@ mod tests {
     #[test]
     fn a_broken_expression_says_what_is_wrong_in_one_line() {
         let refused = Pattern::parse("ok(").unwrap_err().to_string();
-        assert_eq!(refused, "`ok(` is not a regular expression: unclosed group");
+        assert_eq!(
+            refused,
+            "`ok(` is not a valid regular expression: unclosed group"
+        );
     }
 
     proptest! {

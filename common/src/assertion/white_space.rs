@@ -20,18 +20,21 @@ pub(super) fn hint(document: &Value, keyword: &str) -> String {
         .and_then(|(key, value)| path_to(document, key, value, "$".to_owned()));
     match (path, pair) {
         (Some(path), Some((_, value))) => format!(
-            "white space differs between the keyword and the body; write --json '{}' instead",
+            "the keyword and the body differ in whitespace; use --json '{}' instead",
             format!("{path} == {value}").replace('\'', r"'\''")
         ),
-        _ => "white space differs between the keyword and the body; --json does not mind it"
-            .to_owned(),
+        _ => {
+            "the keyword and the body differ in whitespace; use --json, which ignores it".to_owned()
+        }
     }
 }
 
 /// The JSON assertion that a hint of ours says to write instead of a keyword.
 #[must_use]
 pub fn suggested(hint: &str) -> Option<String> {
-    let (_, quoted) = hint.split_once("write --json '")?;
+    // Agents before 0.2.0 send `write` instead of `use`.
+    let found = hint.split_once("use --json '");
+    let (_, quoted) = found.or_else(|| hint.split_once("write --json '"))?;
     let (quoted, _) = quoted.rsplit_once("' instead")?;
     Some(quoted.replace(r"'\''", "'"))
 }
@@ -102,6 +105,8 @@ mod tests {
             assert!(!stands_for(assertion, r#""state": "ok""#));
         }
         assert_eq!(suggested(&hint(&document, "all is well")), None);
-        assert_eq!(suggested("write --json"), None);
+        assert_eq!(suggested("use --json"), None);
+        let of_older_agent = suggested("write --json '$.a == 1' instead");
+        assert_eq!(of_older_agent.as_deref(), Some("$.a == 1"));
     }
 }

@@ -16,10 +16,14 @@ pub fn advice(spec: &MonitorSpec) -> Option<&'static str> {
     let (required, assigned) = (quorum.required(), quorum.assigned());
     let is_any = spec.quorum == Policy::Any || (required == 1 && assigned > 1);
     if is_any && spec.failures.get() == 1 {
-        Some("`any` with `failures 1` pages on two lost answers in one region; set failures to 3")
+        Some(
+            "with quorum `any` and `failures 1`, two failed checks in one region trigger an \
+             alert; set failures to 3",
+        )
     } else if required == assigned && assigned > 1 {
         Some(
-            "all regions must agree, so with one lost region nothing is decided; use `majority` of three or more",
+            "all regions must agree, so losing one region prevents any decision; use `majority` \
+             with three or more regions",
         )
     } else {
         None

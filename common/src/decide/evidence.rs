@@ -7,6 +7,7 @@ use super::MonitorState;
 use super::region::RegionState;
 use super::voter::{Vote, Voter};
 use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, Standing};
+use crate::plural::counted;
 use crate::time::Time;
 
 /// A decision, as far as its evidence words it differently.
@@ -90,7 +91,7 @@ impl MonitorState {
             .filter(|voter| voter.counts(now, window));
         let gone = counted.try_fold(Time::EPOCH, |last, voter| Some(last.max(voter.lost?)))?;
         Some(format!(
-            "its agent has been away for {}",
+            "its agent has been disconnected for {}",
             span(now.since(gone))
         ))
     }
@@ -105,10 +106,13 @@ impl MonitorState {
         let age = now.since(started(voter));
         match voter.lost {
             Some(at) if age < self.rules.window() => {
-                format!("its agent has been away for {}", span(now.since(at)))
+                format!(
+                    "its agent has been disconnected for {}",
+                    span(now.since(at))
+                )
             }
             Some(_) | None => format!(
-                "its newest result is {} old, more than {}",
+                "its latest result is {} old (limit: {})",
                 span(age),
                 span(self.rules.window())
             ),
@@ -119,7 +123,9 @@ impl MonitorState {
         let mut voters = self.voters_in(place);
         match voters.find_map(|voter| voter.inconclusive.as_ref()) {
             Some(reason) => format!("inconclusive: {reason}"),
-            None if self.voters_in(place).next().is_none() => "no agent checks it".to_owned(),
+            None if self.voters_in(place).next().is_none() => {
+                "no agent is checking the monitor".to_owned()
+            }
             None => "no vote yet".to_owned(),
         }
     }
@@ -137,57 +143,66 @@ impl MonitorState {
         match decided {
             Decided::OpenedGlobal => (
                 self.met(),
-                format!("{}, nothing would have opened", self.without_down()),
+                format!("{}, no incident would have opened", self.without_down()),
             ),
             Decided::Widened => (
                 self.met(),
-                format!("{}, it would have stayed regional", self.without_down()),
+                format!(
+                    "{}, the incident would have stayed regional",
+                    self.without_down()
+                ),
             ),
             Decided::OpenedRegional(places) => self.lasting(places),
             Decided::Narrowed => (
                 self.refuted(),
-                format!("{}, it would have stayed global", self.without_up()),
+                format!(
+                    "{}, the incident would have stayed global",
+                    self.without_up()
+                ),
             ),
             Decided::Flapping => (
                 format!(
-                    "it went down or changed its scope {} times within an hour; {up} of {all} vote Up now",
+                    "the monitor went down or changed scope {} times within an hour; {up} of \
+                     {all} now voting up",
                     self.rules.constants.flap_changes
                 ),
-                "with fewer changes, each would have been told".to_owned(),
+                "with fewer changes, each one would have triggered a notification".to_owned(),
             ),
             Decided::Closed(Resolution::Refuted) => (
-                format!("{}, and regional incidents are off", self.refuted()),
-                format!("{}, it would have stayed open", self.without_up()),
+                format!("{}, and regional incidents are disabled", self.refuted()),
+                format!("{}, the incident would have stayed open", self.without_up()),
             ),
             Decided::Closed(Resolution::Recovered) => (
                 format!(
-                    "no region votes Down, {up} of {all} vote Up ({k} needed), and every named \
-                     region has voted Up since its last Down"
+                    "no down votes, {up} of {all} voting up ({k} required), and every affected \
+                     region has voted up since its last down vote"
                 ),
                 format!(
-                    "with one Down vote, or fewer than {k} Up votes, it would have stayed open"
+                    "with one down vote, or fewer than {}, the incident would have stayed open",
+                    counted(k, "up vote"),
                 ),
             ),
             Decided::Closed(Resolution::Unobserved) => (
                 format!(
-                    "no region votes Down, {up} of {all} vote Up ({k} needed), and nothing was \
-                     heard from {} for {} or more: nobody saw it up there",
+                    "no down votes, {up} of {all} voting up ({k} required), and no results from \
+                     {} for at least {}, so recovery was not observed there",
                     self.names(|region| region.vote.is_none() && !region.recovered, ", "),
                     span(self.rules.silence()),
                 ),
-                "an Up vote from there would have ended it as recovered".to_owned(),
+                "an up vote from there would have resolved the incident as recovered".to_owned(),
             ),
             Decided::Closed(Resolution::Forced) => (
                 match down {
-                    0 => "closed by hand".to_owned(),
-                    _ => format!("closed by hand while {down} of {all} regions vote Down"),
+                    0 => "resolved manually".to_owned(),
+                    _ => format!("resolved manually with {down} of {all} still voting down"),
                 },
-                "left alone it would have stayed open until every named region voted Up".to_owned(),
+                "the incident would have stayed open until every affected region voted up"
+                    .to_owned(),
             ),
             Decided::Closed(Resolution::Paused) => by_edit("the monitor was paused"),
             Decided::Closed(Resolution::Removed) => by_edit("the monitor was removed"),
             Decided::Closed(Resolution::Reassigned) => {
-                by_edit("none of the named regions is assigned any more")
+                by_edit("none of the affected regions is still assigned to the monitor")
             }
         }
     }
@@ -200,7 +215,7 @@ impl MonitorState {
             .filter(|region| region.confirmed)
             .count();
         format!(
-            "{} vote Down, {confirmed} confirmed; {} of {} needed ({})",
+            "{} voted down ({confirmed} confirmed); quorum is {} of {} ({})",
             self.names(RegionState::is_down, ", "),
             quorum.required(),
             quorum.assigned(),
@@ -216,24 +231,14 @@ impl MonitorState {
             .filter(|region| region.confirmed)
             .count();
         let spare = confirmed.saturating_sub(self.rules.quorum.required().into());
-        match spare {
-            0 => format!(
-                "without any one of {}",
-                self.names(|region| region.confirmed, ", ")
-            ),
-            _ => format!(
-                "without {} of {}",
-                spare + 1,
-                self.names(|region| region.confirmed, ", ")
-            ),
-        }
+        format!("with {}", counted(spare + 1, "fewer confirmed down vote"))
     }
 
     fn refuted(&self) -> String {
         let hold = self.refuted_since.map(|since| self.flap_hold(since));
         let quorum = self.rules.quorum;
         format!(
-            "{} of {} have voted Up for {}: the others cannot make {}",
+            "{} of {} voted up for {}, so the remaining regions cannot reach the quorum of {}",
             self.count.live_up,
             quorum.assigned(),
             span(
@@ -249,7 +254,7 @@ impl MonitorState {
             .count
             .live_up
             .saturating_sub(self.rules.quorum.refuting());
-        format!("with {} Up votes fewer", spare + 1).replace("1 Up votes", "one Up vote")
+        format!("with {}", counted(spare + 1, "fewer up vote"))
     }
 
     fn lasting(&self, places: &[usize]) -> (String, String) {
@@ -263,14 +268,16 @@ impl MonitorState {
         let missing = quorum.required().saturating_sub(self.count.deciding);
         (
             format!(
-                "{regions} failed for {after} or more without a break, {} of {} heard ({} needed)",
+                "{regions} failed continuously for at least {after}, with {} of {} reporting ({} \
+                 required)",
                 self.count.heard(),
                 quorum.assigned(),
                 quorum.required(),
             ),
             format!(
-                "one other result from there within {after}, and nothing would have opened; \
-                 {missing} more confirmed Down, and it would have been global"
+                "with one different result from there within {after}, no incident would have \
+                 opened; with {}, it would have been global",
+                counted(missing, "more confirmed down vote"),
             ),
         )
     }
@@ -285,7 +292,7 @@ impl MonitorState {
 fn by_edit(rule: &str) -> (String, String) {
     (
         rule.to_owned(),
-        "without that it would have stayed open until every named region voted Up".to_owned(),
+        "the incident would have stayed open until every affected region voted up".to_owned(),
     )
 }
 

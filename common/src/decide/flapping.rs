@@ -100,11 +100,12 @@ impl MonitorState {
         {
             let hold = duration::format(self.rules.constants.flap_hold);
             let (state, next) = match self.durable.flapping.held_since {
-                Some(_) => ("up", "ends"),
-                None => ("up in most regions", "narrows"),
+                Some(_) => ("up", "resolves"),
+                None => ("up in most regions", "becomes regional"),
             };
             let note = format!(
-                "{state} for now; the incident {next} once that has held for {hold}, and outages until then get no message of their own"
+                "{state} for now; the incident {next} if this lasts for {hold}, and outages until \
+                 then do not trigger separate notifications"
             );
             self.tell_flapping(note, now, effects);
         }
@@ -140,11 +141,7 @@ impl MonitorState {
         if self.rules.quorum.is_met(self.count.deciding)
             && self.relapse_due_at().is_some_and(|at| at <= now)
         {
-            self.tell_flapping(
-                "down again, and it has stayed down".to_owned(),
-                now,
-                effects,
-            );
+            self.tell_flapping("down again and staying down".to_owned(), now, effects);
         }
         if self.count.down > 0 {
             self.unsaved |= self.durable.flapping.held_since.take().is_some();

@@ -8,6 +8,7 @@ use crate::id::IncidentId;
 use crate::incident::Standing;
 use crate::name::Region;
 use crate::outcome::{OutcomeKind, Reason, ReasonCode};
+use crate::plural::counted;
 use crate::time::Time;
 
 /// What a monitor is, in one word for lists.
@@ -157,7 +158,7 @@ impl MonitorState {
                 };
                 Some(Reason::new(
                     ReasonCode::RegionQuarantined,
-                    format!("{because}; it sees: {sees}"),
+                    format!("{because}; it reports: {sees}"),
                 ))
             }
             None => inconclusive().or(seen),
@@ -183,18 +184,22 @@ impl MonitorState {
             let ever = self.voters.iter().any(|voter| voter.vote.is_some());
             return match (heard, ever) {
                 (0, false) => "no votes yet".to_owned(),
-                _ => format!("{heard} of {assigned} regions heard; {required} needed"),
+                _ => format!(
+                    "{heard} of {} reporting; {required} required",
+                    counted(assigned, "region")
+                ),
             };
         }
         if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {
             let (since, until) = (clock(since), clock(until));
             return format!(
-                "flapping: up since {since}; the incident ends at {until} if it stays up"
+                "flapping: up since {since}; the incident resolves at {until} if the monitor \
+                 stays up"
             );
         }
         match self.failing_since {
             Some(since) => format!(
-                "{} of {assigned} failing since {} ({}); {required} needed",
+                "{} of {assigned} regions failing since {} ({}); {required} required",
                 self.count.down,
                 clock(since),
                 self.names(RegionState::is_down, ", "),

@@ -82,7 +82,8 @@ impl MonitorState {
             Status::Up if !has_incident && is_warned => {
                 let since = *self.fast_since.get_or_insert(now);
                 if now >= since + self.clears_after() {
-                    let reason = Reason::new(ReasonCode::Latency, "answers are fast enough again");
+                    let reason =
+                        Reason::new(ReasonCode::Latency, "response times are back to normal");
                     self.clear_degraded(since, reason, now, effects);
                 }
             }

@@ -16,6 +16,7 @@ use crate::id::MonitorId;
 use crate::incident::Standing;
 use crate::name::Region;
 use crate::outcome::{Reason, ReasonCode};
+use crate::plural::counted;
 use crate::session::assignment::{Reject, RejectWhy};
 use crate::time::Time;
 
@@ -63,7 +64,7 @@ pub fn note_reject(view: &mut View, region: &Region, reject: &Reject) {
 /// Why a region has no vote whose agent refuses the monitor.
 #[must_use]
 pub fn refusal(reject: &Reject) -> String {
-    format!("its agent cannot check this: {}", reject.text)
+    format!("its agent cannot run this check: {}", reject.text)
 }
 
 fn has_vote(region: &RegionView) -> bool {
@@ -216,7 +217,7 @@ impl Watch {
     }
 }
 
-/// `2 monitors cannot be judged though agents are connected: no answer from the resolver (api, web)`.
+/// `2 monitors cannot be evaluated although agents are connected: no answer from the resolver (api, web)`.
 fn summary<'a>(lasting: impl Iterator<Item = &'a Unjudged>) -> String {
     let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for one in lasting {
@@ -230,9 +231,9 @@ fn summary<'a>(lasting: impl Iterator<Item = &'a Unjudged>) -> String {
         let monitors: usize = others.iter().map(|(_, names)| names.len()).sum();
         parts.push(format!("other reasons ({monitors} more)"));
     }
-    let monitors = if count == 1 { "monitor" } else { "monitors" };
     format!(
-        "{count} {monitors} cannot be judged though agents are connected: {}",
+        "{} cannot be evaluated although agents are connected: {}",
+        counted(count, "monitor"),
         parts.join("; ")
     )
 }
@@ -383,8 +384,8 @@ mod tests {
         assert_eq!(cause.affected, ["api", "cam"]);
         assert_eq!(
             cause.summary,
-            "2 monitors cannot be judged though agents are connected: 10.0.0.7 is private (cam); \
-             the resolver does not answer (api)"
+            "2 monitors cannot be evaluated although agents are connected: 10.0.0.7 is private \
+             (cam); the resolver does not answer (api)"
         );
         assert_eq!(watch.on(&found(&[]), at(1600)), Report::Nothing);
         assert_eq!(watch.on(&api, at(1601)), Report::Nothing, "it counts anew");
@@ -429,7 +430,10 @@ mod tests {
         });
         let many: Vec<_> = many.collect();
         let text = summary(many.iter());
-        assert!(text.starts_with("200 monitors cannot be judged"), "{text}");
+        assert!(
+            text.starts_with("200 monitors cannot be evaluated"),
+            "{text}"
+        );
         assert!(text.contains("and 15 more)") && text.ends_with("other reasons (140 more)"));
         assert!(text.len() < 1000);
     }

@@ -70,20 +70,25 @@ impl HeartbeatDraft {
     fn check_schedule(&self, problems: &mut Problems) -> Option<Schedule> {
         match (self.every, &self.cron) {
             (Some(_), Some(_)) => {
-                let message = "a heartbeat has either a period or a cron expression";
-                problems.add("cron", message, "leave out `every` or `cron`");
+                let message = "a heartbeat cannot have both an interval and a cron expression";
+                problems.add("cron", message, "remove either `every` or `cron`");
                 None
             }
             (None, None) => {
                 let message = "a heartbeat needs a schedule";
-                let remedy = "say how often: --every 25h, or when: --cron '0 2 * * *'";
+                let remedy =
+                    "specify an interval (--every 25h) or a cron expression (--cron '0 2 * * *')";
                 problems.add("every", message, remedy);
                 None
             }
             (Some(every), None) => {
                 if self.tz.is_some() {
-                    let message = "a period has no time zone";
-                    problems.add("tz", message, "leave out `tz`, or give `cron`");
+                    let message = "a time zone applies only to a cron expression";
+                    problems.add(
+                        "tz",
+                        message,
+                        "remove `tz`, or use `cron` instead of `every`",
+                    );
                 }
                 let every = check_span("every", Some(every), problems)?;
                 if every < EVERY_MIN {
@@ -112,7 +117,7 @@ impl HeartbeatDraft {
         for error in hidden.into_iter().chain([error]) {
             let (field, remedy) = match error {
                 InvalidSchedule::TimeZone(_) => {
-                    ("tz", "use a name like Europe/Berlin or UTC".to_owned())
+                    ("tz", "use a name such as Europe/Berlin or UTC".to_owned())
                 }
                 InvalidSchedule::Expression {
                     spelling: Some(ref spelling),
@@ -120,7 +125,8 @@ impl HeartbeatDraft {
                 } => ("cron", format!("{}{spelling}", Spelling::REMEDY)),
                 InvalidSchedule::Expression { .. } => (
                     "cron",
-                    "use five fields: minute hour day-of-month month day-of-week, or a name like @daily"
+                    "use five fields (minute hour day-of-month month day-of-week) or a shortcut \
+                     such as @daily"
                         .to_owned(),
                 ),
             };

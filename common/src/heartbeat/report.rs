@@ -158,20 +158,21 @@ impl Unclear {
 impl fmt::Display for Unclear {
     /// What the parameter takes, to stand behind `OK; `.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, wrong, says) = match self.0 {
-            Cause::Value { name, says } => (name, "not understood", says),
-            Cause::Empty { name, says } => (name, "empty, and may be an unset variable", says),
-            Cause::Json => return f.write_str("its body is not JSON, so nothing in it counts"),
+        let (problem, says) = match self.0 {
+            Cause::Value { name, says } => (format!("ignored invalid {name}"), says),
+            Cause::Empty { name, says } => {
+                let problem = format!("ignored empty {name} (possibly an unset variable)");
+                (problem, says)
+            }
+            Cause::Json => return f.write_str("ignored the parameters in the body: invalid JSON"),
         };
-        match says {
-            Says::State => write!(f, "its {name} is {wrong}: write up, down or start"),
-            Says::ExitCode => write!(f, "its {name} is {wrong}: write a whole number"),
-            Says::Success => write!(f, "its {name} is {wrong}: write true or false"),
-            Says::Run | Says::Message => write!(
-                f,
-                "without its {name}, which takes 1 to 64 of A-Z a-z 0-9 . _ -"
-            ),
-        }
+        let expected = match says {
+            Says::State => "up, down or start",
+            Says::ExitCode => "an integer",
+            Says::Success => "true or false",
+            Says::Run | Says::Message => "1 to 64 characters from A-Z a-z 0-9 . _ -",
+        };
+        write!(f, "{problem}: use {expected}")
     }
 }
 

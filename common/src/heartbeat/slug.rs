@@ -50,11 +50,10 @@ pub fn slug_taken(name: &str, other: &str) -> Problem {
     Problem {
         field: "name".to_owned(),
         message: format!(
-            "`{name}` has the slug `{}` in ping URLs, as heartbeat `{other}` has",
+            "`{name}` has the same ping URL slug (`{}`) as heartbeat `{other}`",
             slug(name)
         ),
-        remedy: "take a name that differs from it in more than case, spaces and punctuation"
-            .to_owned(),
+        remedy: "choose a name that differs in more than case, spaces and punctuation".to_owned(),
         dangling: false,
     }
 }

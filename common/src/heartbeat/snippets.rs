@@ -27,7 +27,7 @@ const CURL: &str = "curl -fsS -m 10 --retry 5 --retry-connrefused -o /dev/null";
 /// What a tool's limit leaves beyond the longest run: the ping before it may be tried for a minute
 /// and a half where nothing answers.
 const AROUND_RUN: Duration = Duration::from_secs(120);
-const LIMIT: &str = "The longest run and 2 minutes";
+const LIMIT: &str = "The maximum run time plus 2 minutes";
 
 /// How a job of one sort pings.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -52,19 +52,19 @@ pub fn all(url: &str, spec: &HeartbeatSpec) -> Vec<Snippet> {
     };
     let calendar = times.calendar().is_some();
     let (portable, named) = (times.portable().is_some(), times.named().is_some());
-    add("shell", "Any command, in a shell", &[SHELL]);
+    add("shell", "Shell script", &[SHELL]);
     if times.crontab.is_some() {
-        add("cron", "A line of a crontab", &[CRONTAB]);
+        add("cron", "Crontab entry", &[CRONTAB]);
     } else if times.cron.is_some() {
-        add("cron", "A line of a crontab", &[NO_CRONTAB]);
+        add("cron", "Crontab entry", &[NO_CRONTAB]);
     }
     if calendar {
-        add("systemd", "systemd, with a timer", &[SERVICE, TIMER]);
+        add("systemd", "systemd service and timer", &[SERVICE, TIMER]);
     } else {
         add("systemd", "systemd", &[SERVICE]);
     }
     if portable {
-        add("kubernetes", "A Kubernetes CronJob", &[CRONJOB]);
+        add("kubernetes", "Kubernetes CronJob", &[CRONJOB]);
     }
     if portable && times.is_for_github() {
         add("github-actions", "GitHub Actions", &[WORKFLOW]);
@@ -163,9 +163,9 @@ fn limit(tool: &str, max_run: Option<Duration>) -> Known {
     let text = max_run
         .map(|run| (run + AROUND_RUN).as_secs())
         .map(|seconds| match tool {
-            "systemd" => format!("\n# {LIMIT}: pings take time too.\nTimeoutStartSec={seconds}"),
+            "systemd" => format!("\n# {LIMIT} for the pings.\nTimeoutStartSec={seconds}"),
             "kubernetes" => format!(
-                "\n      # {LIMIT}: pings and pulling the image take time too.\n      \
+                "\n      # {LIMIT} for the pings and the image pull.\n      \
                  activeDeadlineSeconds: {seconds}"
             ),
             "celery" => format!(", soft_time_limit={seconds}"),

@@ -51,7 +51,7 @@ pub enum Refusal {
     #[error("there is no open incident")]
     NotOpen,
     /// The monitor is still down.
-    #[error("{failing} of {assigned} regions still see it down")]
+    #[error("the monitor is still down (failing regions: {failing} of {assigned})")]
     StillDown {
         /// Regions that vote Down.
         failing: u8,
@@ -59,7 +59,7 @@ pub enum Refusal {
         assigned: u8,
     },
     /// The heartbeat has had no success since.
-    #[error("its job has not said since that it is well")]
+    #[error("the job has not reported success since the incident opened")]
     StillSilent,
 }
 

@@ -136,8 +136,8 @@ impl MonitorDraft {
         let Some(kind) = &self.kind else {
             problems.add(
                 "http",
-                "a monitor needs a kind",
-                "say what to check, such as --http URL or --tcp HOST:PORT",
+                "a monitor needs a check type",
+                "specify a check type, such as --http URL or --tcp HOST:PORT",
             );
             return None;
         };
@@ -154,7 +154,7 @@ impl MonitorDraft {
             problems.add(
                 field,
                 wrong,
-                "give the certificate and the key that were made together",
+                "specify a matching certificate and private key",
             );
         }
         Some(checked)
@@ -164,8 +164,8 @@ impl MonitorDraft {
         let Some(given) = &self.regions else {
             let all = known.regions.unwrap_or_default().to_vec();
             if all.is_empty() {
-                let remedy = "make one with `vigilmon agent token add --region R`";
-                problems.add_dangling("regions", "no region exists yet", remedy);
+                let remedy = "create one with `vigilmon agent token add --region R`";
+                problems.add_dangling("regions", "no regions exist yet", remedy);
             }
             return sorted(all);
         };
@@ -177,7 +177,7 @@ impl MonitorDraft {
                     regions.push(region);
                 }
                 Err(error) => {
-                    let message = format!("`{}` cannot be a region", cut(text));
+                    let message = format!("`{}` is not a valid region name", cut(text));
                     problems.add("regions", message, error.to_string());
                 }
             }
@@ -187,8 +187,8 @@ impl MonitorDraft {
         }
         let regions = sorted(regions);
         if regions.len() > REGIONS_MAX {
-            let message = format!("{} regions are too many", regions.len());
-            problems.add("regions", message, format!("name at most {REGIONS_MAX}"));
+            let message = format!("too many regions ({})", regions.len());
+            problems.add("regions", message, format!("specify at most {REGIONS_MAX}"));
         }
         regions
     }
@@ -199,17 +199,17 @@ impl MonitorDraft {
         };
         match text.trim().parse() {
             Ok(Policy::AtLeast(n)) if assigned > 0 && usize::from(n.get()) > assigned => {
-                let message = format!("{n} of {assigned} regions can never agree");
+                let message = format!("a quorum of {n} exceeds the number of regions ({assigned})");
                 problems.add("quorum", message, "lower the quorum or add regions");
                 Policy::default()
             }
             Ok(policy) => policy,
             Err(_) => {
-                let message = format!("`{}` is no quorum", cut(text));
+                let message = format!("`{}` is not a valid quorum", cut(text));
                 problems.add(
                     "quorum",
                     message,
-                    "write majority, any, all or a number of regions",
+                    "use majority, any, all or a number of regions",
                 );
                 Policy::default()
             }

@@ -155,10 +155,11 @@ impl Kind {
 #[must_use]
 pub fn lacking(capability: &str) -> String {
     match capability {
-        ping::CAPABILITY => "the agents of this region may not send pings: allow it by \
-            net.ipv4.ping_group_range or CAP_NET_RAW and restart them; or they are too old: update them"
+        ping::CAPABILITY => "the agents in this region cannot send ICMP pings; allow pings with \
+             net.ipv4.ping_group_range or CAP_NET_RAW and restart the agents, or upgrade them if \
+             they are too old"
             .to_owned(),
-        _ => format!("the agents of this region are too old for {capability}; update them"),
+        _ => format!("the agents in this region are too old to support {capability}; upgrade them"),
     }
 }
 

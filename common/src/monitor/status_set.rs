@@ -16,7 +16,7 @@ const BOUNDS: (u16, u16) = (100, 999);
 
 /// A text that is no set of statuses.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("`{0}` is not a status, class or range")]
+#[error("`{0}` is not a valid status code, class or range")]
 pub struct InvalidStatusSet(pub String);
 
 impl StatusSet {

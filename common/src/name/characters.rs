@@ -171,28 +171,31 @@ fn remedy(c: char, place: usize) -> String {
         let what = match c {
             '\t' => "a tab",
             '\n' | '\r' => "a line break",
-            _ => known.unwrap_or("another white space"),
+            _ => known.unwrap_or("a whitespace character"),
         };
-        return format!("write a plain space for character {place}, {what} (U+{code:04X})");
+        return format!("replace character {place}, {what} (U+{code:04X}), with a regular space");
     }
     if IGNORABLE.contains(c) || c.is_control() || CATEGORY.get(c) == GeneralCategory::Format {
         let what = match c {
             '\u{200b}' => "a zero-width space",
-            ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER => "a joiner that joins nothing here",
+            ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER => {
+                "a misplaced zero-width joiner or non-joiner"
+            }
             '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}' => "a variation selector",
             _ => known.unwrap_or("an invisible character"),
         };
-        return format!("delete character {place}, {what} (U+{code:04X})");
+        return format!("remove character {place}, {what} (U+{code:04X})");
     }
     if c == MINUS || CATEGORY.get(c) == GeneralCategory::DashPunctuation {
-        return format!("write `-` for `{c}`");
+        return format!("replace `{c}` with `-`");
     }
     if Class::of(c) == Class::Mark {
         return format!(
-            "delete character {place} (U+{code:04X}): a mark stands on a letter, {MARKS_MAX} at most"
+            "remove character {place} (U+{code:04X}): combining marks must follow a letter, at \
+             most {MARKS_MAX} per letter"
         );
     }
-    format!("leave out `{c}`: names have letters, digits, spaces and . _ -")
+    format!("remove `{c}`: names can contain only letters, digits, spaces and . _ -")
 }
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ impl ChannelKind {
         match self {
             Self::Webhook { shown, .. } | Self::Post { shown, .. } => shown.clone(),
             Self::Email { to } => to.join(", "),
-            Self::Inbox => "the inbox of the demonstration".to_owned(),
+            Self::Inbox => "the demo inbox".to_owned(),
         }
     }
 
@@ -207,7 +207,7 @@ pub fn check_fallback(
 ) -> Result<(), Problems> {
     let mut problems = Problems::none();
     if !channels.contains_key(&fallback) && fallback != channel {
-        problems.add_dangling("fallback", format!("no channel has the id {fallback}"), "");
+        problems.add_dangling("fallback", format!("no channel has the ID {fallback}"), "");
     }
     let mut at = Some(fallback);
     // Every step visits another channel, or there is a cycle that does not hold this one.
@@ -216,8 +216,8 @@ pub fn check_fallback(
             Some(id) if id == channel => {
                 problems.add(
                     "fallback",
-                    "leads back to the channel itself",
-                    "name a channel whose own fallback does not lead here",
+                    "creates a fallback loop",
+                    "choose a channel that does not fall back to this one",
                 );
                 break;
             }

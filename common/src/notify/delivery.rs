@@ -386,7 +386,7 @@ impl Delivery {
         let (id, to) = (row.id, Destination::of(&row));
         let reason = match failure.kind {
             FailureKind::Transient | FailureKind::Rejected => {
-                format!("given up after 24 h: {}", failure.text)
+                format!("gave up after 24h: {}", failure.text)
             }
             FailureKind::Doubtful | FailureKind::Permanent | FailureKind::Gone => failure.text,
         };

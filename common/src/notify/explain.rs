@@ -219,8 +219,8 @@ fn because(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> Because {
         Mismatch::Event => {
             let is_system = route.events.iter().all(|word| word == event::SYSTEM);
             let text = match is_system {
-                true => "it takes system incidents alone".to_owned(),
-                false => format!("it takes {} alone", list(&route.events)),
+                true => "matches only system incidents".to_owned(),
+                false => format!("matches only these events: {}", list(&route.events)),
             };
             ("event", text)
         }
@@ -231,25 +231,25 @@ fn because(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> Because {
             };
             (
                 "scope",
-                format!("it takes {wanted}, this is {}", case.scope),
+                format!("matches only {wanted} (not {})", case.scope),
             )
         }
         Mismatch::Severity => {
             let wanted = list(&route.severity);
-            let text = format!("it takes {wanted}, this is {}", case.severity);
+            let text = format!("matches only {wanted} (not {})", case.severity);
             ("severity", text)
         }
-        Mismatch::Monitor => ("monitor", format!("it takes {}", list(&route.monitors))),
+        Mismatch::Monitor => ("monitor", format!("matches only {}", list(&route.monitors))),
         Mismatch::Label(key, value) => {
             let has = match case.about {
                 About::Monitor { labels, .. } => labels.get(key),
                 About::System => None,
             };
             let has = has.map_or_else(
-                || "the monitor has none".to_owned(),
+                || format!("the monitor has no {key} label"),
                 |has| format!("the monitor has {key}={has}"),
             );
-            ("label", format!("it wants {key}={value}, {has}"))
+            ("label", format!("requires {key}={value}, but {has}"))
         }
     };
     Because { matcher, text }

@@ -85,11 +85,14 @@ impl Message {
         }
         if let Some(step) = &data.step {
             let after = duration::format(step.after_seconds.0);
-            let why = format!("nobody took it within {after} (route {})", step.route);
+            let why = format!("not acknowledged within {after} (route {})", step.route);
             message.say("Escalated", why);
         }
         if let Some(channel) = copy_of {
-            message.say("Copy", format!("{channel} could not deliver this"));
+            message.say(
+                "Copy",
+                format!("{channel} could not deliver this notification"),
+            );
         }
         let incident = data.incident.as_ref().map(|incident| &incident.url);
         let warning = || data.warning.as_ref().map(|warning| &warning.url);
@@ -139,7 +142,7 @@ impl Message {
 }
 
 fn of_test(at: Time) -> Message {
-    let title = "TEST: Vigilmon reaches you on this channel".to_owned();
+    let title = "TEST: Vigilmon test notification".to_owned();
     let mut message = Message::new(Marker::Grey, title);
     message.say("Sent", moment(at));
     message
@@ -155,7 +158,7 @@ fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &Transiti
             };
             let mut message = Message::new(marker, format!("SYSTEM {word}: {}", system.summary));
             message.say("By", transition.by.clone().unwrap_or_default());
-            message.say("Lasted", span(lasted.0));
+            message.say("Duration", span(lasted.0));
             message
         }
     };
@@ -187,8 +190,11 @@ fn of_monitor(
     message.say("By", transition.by.clone().unwrap_or_default());
     message.say("Note", transition.note.clone());
     match transition.kind.as_str() {
-        "widened" => message.say("Change", "was regional until now"),
-        "narrowed" => message.say("Change", "the other regions see it up again"),
+        "widened" => message.say("Change", "the regional incident became global"),
+        "narrowed" => message.say(
+            "Change",
+            "the incident became regional; the other regions recovered",
+        ),
         _ => {}
     }
     message.say("Reason", reason(data));
@@ -207,9 +213,11 @@ fn of_end(
 ) -> Message {
     let how = match incident.resolution.as_deref() {
         Some("recovered") | None => None,
-        Some("refuted") => Some("the other regions see it up"),
-        Some("unobserved") => Some("the regions that saw it fail fell silent; none saw it up"),
-        Some("forced") => Some("by hand, while it was still down"),
+        Some("refuted") => Some("the other regions report that the target is up"),
+        Some("unobserved") => {
+            Some("the failing regions stopped reporting; recovery is unconfirmed")
+        }
+        Some("forced") => Some("manually, while the monitor was still down"),
         Some("paused") => Some("the monitor was paused"),
         Some("removed") => Some("the monitor was removed"),
         Some("reassigned") => Some("the monitor or its regions were changed"),
@@ -230,15 +238,15 @@ fn of_end(
         .unwrap_or_default();
     match incident.scope.as_str() {
         _ if incident.up_seconds.is_some() => message.say("Flapping for", lasted),
-        "regional" => message.say("Failed in part for", lasted),
+        "regional" => message.say("Regional outage for", lasted),
         _ => message.say("Down for", lasted),
     }
     if let Some(up) = incident.up_seconds.filter(|up| !up.0.is_zero()) {
-        message.say("Up in between", span(up.0));
+        message.say("Time up while flapping", span(up.0));
     }
     message.say("Closed", how.unwrap_or_default());
     message.say("By", transition.by.clone().unwrap_or_default());
-    message.say("Regions", listed(&regions.passing, regions, names));
+    message.say("Passing", listed(&regions.passing, regions, names));
     message.say("Started", moment(incident.started_at));
     message
 }

@@ -139,7 +139,10 @@ fn apply_silences(
                 .cloned(),
         );
     } else if kind != TransitionKind::Widened {
-        *row = silenced::withdraw(row.clone(), "such a message is not sent later");
+        *row = silenced::withdraw(
+            row.clone(),
+            "this type of notification is not sent after a silence",
+        );
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) fn plan(
 /// Decides on a reminder of an open incident whose time has come.
 pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) -> Row {
     if incident.status == IncidentStatus::Acknowledged {
-        let by = incident.acknowledged_by.as_deref().unwrap_or("somebody");
+        let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(
             row,
             &format!("{by} acknowledged the incident before this reminder was due"),
@@ -66,12 +66,12 @@ pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) 
     else {
         return withdraw(
             row,
-            "the incident's scope changed, and its reminders with it",
+            "the incident's scope changed, which resets its reminders",
         );
     };
     let case = Case::of(incident);
     if reminds_after(&case, row.channel, routing).is_none() {
-        return withdraw(row, "no route asks for reminders any more");
+        return withdraw(row, "no matching route has reminders enabled");
     }
     match silenced(&case, Some(row.channel), routing, now) {
         Some(by) => put_off(row, by),

@@ -65,7 +65,7 @@ impl RouteDraft {
         if let Err(error) = &name {
             problems.add(
                 "name",
-                format!("`{}` is no name", self.name),
+                format!("`{}` is not a valid name", self.name),
                 error.to_string(),
             );
         }
@@ -76,8 +76,11 @@ impl RouteDraft {
         {
             problems.add(
                 "remind",
-                format!("a reminder after {}", duration::format(after)),
-                "use 1s to 1d, or 0s for none",
+                format!(
+                    "reminder interval {} is out of range",
+                    duration::format(after)
+                ),
+                "use 1s to 1d, or 0s to disable reminders",
             );
         }
         let scopes = words::<Scope>("scope", &self.scopes, &mut problems);
@@ -88,13 +91,17 @@ impl RouteDraft {
         {
             problems.add(
                 "event",
-                format!("`{event}` is no event"),
-                format!("use {}", event::ALL.join(", ")),
+                format!("unknown event `{event}`"),
+                format!("use one of: {}", event::ALL.join(", ")),
             );
         }
         let monitors = monitors(&self.monitors, names, &mut problems);
         if self.to.is_empty() {
-            problems.add("to", "a route needs at least one channel", "name a channel");
+            problems.add(
+                "to",
+                "a route needs at least one channel",
+                "specify a channel",
+            );
         }
         let to = channels("to", &self.to, names, &mut problems);
         let then = self.steps(&to, names, &mut problems);
@@ -162,7 +169,7 @@ pub(crate) fn monitors(
             None => problems.add_dangling(
                 "monitor",
                 format!("monitor `{reference}` does not exist"),
-                "add it first, or leave the matcher out",
+                "add it first, or remove the matcher",
             ),
         }
     }

@@ -160,14 +160,14 @@ impl Service {
                 let known: Vec<&str> = self.settings.iter().map(|it| it.name).collect();
                 problems.add(
                     field(name),
-                    "is no setting",
-                    format!("use {}", known.join(", ")),
+                    "unknown setting",
+                    format!("valid settings: {}", known.join(", ")),
                 );
             } else if name != URL && value.len() > SETTING_MAX {
                 problems.add(
                     field(name),
-                    format!("has {} bytes", value.len()),
-                    format!("use at most {SETTING_MAX}"),
+                    format!("is too long ({} bytes)", value.len()),
+                    format!("use at most {SETTING_MAX} bytes"),
                 );
             }
         }
@@ -175,8 +175,8 @@ impl Service {
             if setting.is_required && settings.get(setting.name).is_empty() {
                 problems.add(
                     field(setting.name),
-                    "is empty",
-                    format!("give {}", setting.flag),
+                    "is required",
+                    format!("specify {}", setting.flag),
                 );
             }
         }
@@ -289,11 +289,11 @@ pub fn misplaced(kind: &str, url: &str) -> Option<Misplaced> {
     match place {
         Place::Webhook if site.kinds.contains(&kind) => None,
         Place::Webhook => Some(Misplaced {
-            message: format!("is a webhook of {title}, which takes only {title}'s messages"),
-            remedy: format!("make it a channel of that kind: `--{name} URL`, in files `{name}:`"),
+            message: format!("is a {title} webhook, which accepts only {title} payloads"),
+            remedy: format!("use `--{name} URL`, or `{name}:` in a configuration file"),
         }),
         Place::Page => Some(Misplaced {
-            message: format!("is a page of {title}, no webhook"),
+            message: format!("is a {title} web page, not a webhook"),
             remedy: site.remedy.to_owned(),
         }),
     }

@@ -77,10 +77,11 @@ pub fn withdraw(row: Row, why: &str) -> Row {
 #[must_use]
 pub fn over(row: Row) -> Row {
     match row.purpose {
-        Purpose::Held => withdraw(row, "it was over before the silence"),
-        Purpose::Reminder(_) => {
-            steps::withdraw(row, "the incident was over before this reminder was due")
-        }
+        Purpose::Held => withdraw(row, "the problem ended before the silence did"),
+        Purpose::Reminder(_) => steps::withdraw(
+            row,
+            "the incident was resolved before this reminder was due",
+        ),
         Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => steps::withdraw(row, steps::OVER),
     }
 }
@@ -120,8 +121,11 @@ fn fire(
     now: Time,
 ) -> Row {
     if incident.status == IncidentStatus::Acknowledged {
-        let by = incident.acknowledged_by.as_deref().unwrap_or("somebody");
-        return withdraw(row, &format!("{by} acknowledged the incident meanwhile"));
+        let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
+        return withdraw(
+            row,
+            &format!("{by} acknowledged the incident during the silence"),
+        );
     }
     let is_same = incident
         .last_scoped()
@@ -129,7 +133,7 @@ fn fire(
     let Some(body) =
         Body::as_it_stands(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
     else {
-        return withdraw(row, "the incident's scope changed meanwhile");
+        return withdraw(row, "the incident's scope changed during the silence");
     };
     if let Some(by) = silenced(&Case::of(incident), Some(row.channel), routing, now) {
         return put_off(row, by);

@@ -52,35 +52,46 @@ pub fn check(
     problems: &mut Problems,
 ) {
     if then.len() > STEPS_MAX {
-        let message = format!("{} steps; a route has at most {STEPS_MAX}", then.len());
-        problems.add("then", message, "put channels of near steps together");
+        let message = format!(
+            "too many escalation steps ({}, limit {STEPS_MAX})",
+            then.len()
+        );
+        problems.add("then", message, "combine steps that have similar delays");
     }
     let tells = asks_for(events, event::OPENED) || asks_for(events, event::SYSTEM);
     if !then.is_empty() && !tells {
-        let message = "steps tell of a beginning, and this route does not ask for `opened`";
-        problems.add("then", message, "add `opened` to its events");
+        let message = "escalation steps require the `opened` event";
+        problems.add("then", message, "add `opened` to the route's events");
     }
     let mut told: BTreeSet<ChannelId> = to.iter().copied().collect();
     let mut before: Option<Duration> = None;
     for step in then {
         let after = duration::format(step.after);
         if !(AFTER_MIN..=AFTER_MAX).contains(&step.after) {
-            let message = format!("a step after {after}");
+            let message = format!("escalation delay {after} is out of range");
             problems.add("then", message, "use 1s to 7d");
         }
         if let Some(before) = before.filter(|before| *before >= step.after) {
-            let message = format!("{after} comes after {}", duration::format(before));
-            problems.add("then", message, "let the steps grow");
+            let message = format!(
+                "delay {after} is not longer than the previous delay, {}",
+                duration::format(before)
+            );
+            problems.add(
+                "then",
+                message,
+                "list the steps in order of increasing delay",
+            );
         }
         if step.to.is_empty() {
-            let message = format!("the step after {after} leads nowhere");
-            problems.add("then", message, "name a channel");
+            let message = format!("the escalation step at {after} has no channel");
+            problems.add("then", message, "specify a channel");
         }
         for channel in &step.to {
             if !told.insert(*channel) {
                 let name = name(*channel);
-                let message = format!("channel `{name}` was told before the step after {after}");
-                problems.add("then", message, "a step tells somebody else");
+                let message =
+                    format!("channel `{name}` is already notified before the step at {after}");
+                problems.add("then", message, "escalate to a different channel");
             }
         }
         before = Some(step.after);
@@ -216,24 +227,24 @@ pub fn withdraw(mut row: Row, why: &str) -> Row {
 }
 
 /// Why the step of an incident that is over is not sent.
-pub const OVER: &str = "the incident was over before this step was due";
-const NO_ROUTE: &str = "no route leads here by a step any more";
+pub const OVER: &str = "the incident was resolved before this escalation step was due";
+const NO_ROUTE: &str = "no matching route escalates to this channel";
 
 fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String> {
     let why = match incident.status {
         IncidentStatus::Resolved => OVER.to_owned(),
         IncidentStatus::Acknowledged => {
-            let by = incident.acknowledged_by.as_deref().unwrap_or("somebody");
-            format!("{by} acknowledged the incident before this step was due")
+            let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
+            format!("{by} acknowledged the incident before this escalation step was due")
         }
         IncidentStatus::Open if !routing.channels.contains_key(&row.channel) => {
             "the channel was removed".to_owned()
         }
         IncidentStatus::Open if is_told(incident, row.channel) => {
-            "the channel was told of the incident already".to_owned()
+            "the channel was already notified of the incident".to_owned()
         }
         IncidentStatus::Open if incident.last_scoped().is_none_or(|t| t.seq != row.seq) => {
-            "the incident's scope changed, and its steps with it".to_owned()
+            "the incident's scope changed, which resets its escalation steps".to_owned()
         }
         IncidentStatus::Open => return None,
     };

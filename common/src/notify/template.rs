@@ -56,9 +56,9 @@ impl From<minijinja::Error> for TemplateError {
     fn from(error: minijinja::Error) -> Self {
         let what = match (error.kind(), error.detail()) {
             (ErrorKind::WriteFailure, _) => {
-                return Self(format!("it gives more than {BODY_MAX} bytes"));
+                return Self(format!("the output is larger than {BODY_MAX} bytes"));
             }
-            (ErrorKind::OutOfFuel, _) => format!("takes more than {FUEL} steps"),
+            (ErrorKind::OutOfFuel, _) => format!("rendering takes more than {FUEL} steps"),
             (ErrorKind::SyntaxError | ErrorKind::UnknownFilter, Some(detail)) => detail.to_owned(),
             (kind, _) => kind.to_string(),
         };
@@ -100,9 +100,9 @@ pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) 
     let is_json = content_type.is_none_or(|it| it.to_ascii_lowercase().contains("json"));
     if let Err(error) = try_samples(source, is_json) {
         let remedy = if source.contains('{') {
-            "write values without quotes, as in {\"text\": {{ title }}}; what an event lacks is null"
+            "do not quote values, as in {\"text\": {{ title }}}; missing fields render as null"
         } else {
-            "if this is the name of a file, write @ before it"
+            "to read the template from a file, use @FILE"
         };
         problems.add("webhook.template", error.0, remedy);
     }
@@ -114,21 +114,24 @@ pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
     if headers.len() > HEADERS_MAX {
         return problems.add(
             FIELD,
-            format!("there are {}", headers.len()),
-            format!("give at most {HEADERS_MAX}"),
+            format!("too many headers ({})", headers.len()),
+            format!("specify at most {HEADERS_MAX}"),
         );
     }
     let is_token = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     for (at, (name, value)) in headers.iter().enumerate() {
         let is_it = |other: &str| other.eq_ignore_ascii_case(name);
         let (wrong, remedy) = if name.is_empty() || !name.chars().all(is_token) {
-            ("cannot be a header's name", "write Name: value")
+            ("is not a valid header name", "use `Name: value`")
         } else if OWN_HEADERS.into_iter().any(is_it) {
-            ("is set by Vigilmon", "leave it out")
+            ("is set by Vigilmon", "remove it")
         } else if headers[..at].iter().any(|(other, _)| is_it(other)) {
-            ("is given twice", "join the values with a comma")
+            (
+                "is specified more than once",
+                "join the values with a comma",
+            )
         } else if name.len() + value.len() > HEADER_MAX || value.chars().any(char::is_control) {
-            ("cannot have this value", "write one line of at most 4 KiB")
+            ("has an invalid value", "use one line of at most 4 KiB")
         } else {
             continue;
         };
@@ -160,7 +163,7 @@ fn try_samples(source: &str, is_json: bool) -> Result<(), TemplateError> {
             .take_while(|line| !line.contains(name))
             .count();
         return Err(TemplateError(format!(
-            "line {line}: `{name:.20}` is none of {}",
+            "line {line}: unknown variable `{name:.20}` (available: {})",
             VALUES.join(", ")
         )));
     }
@@ -169,11 +172,12 @@ fn try_samples(source: &str, is_json: bool) -> Result<(), TemplateError> {
             ack_link: ack::link(&body, ChannelId::from_bytes([0; 16]), <[u8]>::to_vec),
             ..Message::render(&body, &BTreeMap::new(), None)
         };
-        let failed = |why: String| TemplateError(format!("fails for {}: {why}", body.event));
+        let failed =
+            |why: String| TemplateError(format!("cannot render event {}: {why}", body.event));
         let text = render(source, &body, &message).map_err(|error| failed(error.0))?;
         if let Some(text) = text.filter(|_| is_json) {
             serde_json::from_str::<IgnoredAny>(&text)
-                .map_err(|error| failed(format!("it gives no JSON: {error}")))?;
+                .map_err(|error| failed(format!("the output is not valid JSON: {error}")))?;
         }
     }
     Ok(())
@@ -219,21 +223,24 @@ mod tests {
     fn a_mistake_is_told_with_its_event_and_line() {
         for (source, said) in [
             ("[\n{{ title ]", "line 2: "),
-            ("[\n{{ titel }}]", "line 2: `titel` is none of"),
+            (
+                "[\n{{ titel }}]",
+                "line 2: unknown variable `titel` (available: ",
+            ),
             (
                 "\n{{ data.incident.duration_seconds / 60 }}",
                 "incident.opened: line 2",
             ),
             (
                 "{% if type == 'incident.reminder' %}]{% endif %}",
-                "incident.reminder: it gives no JSON",
+                "incident.reminder: the output is not valid JSON",
             ),
-            ("\"{{ title }}\"", "no JSON"),
+            ("\"{{ title }}\"", "not valid JSON"),
             (
                 "{% for n in range(99999) %}{% endfor %}",
                 "more than 20000 steps",
             ),
-            ("{{ title * 9999 }}", "more than 65536 bytes"),
+            ("{{ title * 9999 }}", "larger than 65536 bytes"),
             (&" ".repeat(SOURCE_MAX + 1), "longer than"),
         ] {
             let error = try_samples(source, true).unwrap_err().0;

@@ -27,12 +27,12 @@ use crate::notify::routing::Routing;
 use crate::notify::steps;
 
 /// What to do in a project without channels.
-const ADD_CHANNEL: &str = "add a channel: `vigilmon channel add`";
+const ADD_CHANNEL: &str = "add a channel with `vigilmon channel add`";
 /// What to do where every channel is switched off.
-const ALL_OFF: &str = "every channel is switched off; `vigilmon channel list` says why";
+const ALL_OFF: &str = "all channels are disabled; run `vigilmon channel list` to see why";
 /// What to do where routes leave something out; the command for one that they do follows.
-const ADD_ROUTE: &str = "a route without matchers takes everything: `vigilmon route add NAME --to \
-     CHANNEL`; or name a channel where it is missing: ";
+const ADD_ROUTE: &str = "add a catch-all route with `vigilmon route add NAME --to CHANNEL`, or \
+    assign a channel directly with ";
 
 /// A monitor or heartbeat, as far as it matters who hears of it.
 #[derive(Clone, Copy, Debug)]

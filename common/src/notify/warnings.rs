@@ -85,12 +85,12 @@ pub fn fire(
     now: Time,
 ) -> Row {
     let (&RowSubject::Warning(id), Ok(body)) = (&row.subject, Body::from_json(&row.body)) else {
-        return withdraw(row, "it cannot be read");
+        return withdraw(row, "the stored warning cannot be read");
     };
     let warning = body.data.warning.as_ref();
     let expires_at = warning.and_then(|warning| warning.expires_at);
     if !state.still_warns((id, row.seq), expires_at) {
-        return withdraw(row, "it is no longer true");
+        return withdraw(row, "the warning no longer applies");
     }
     let severity = warning.and_then(|warning| warning.severity.parse().ok());
     let case = Case {

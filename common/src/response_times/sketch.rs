@@ -23,7 +23,7 @@ pub struct Sketch {
 
 /// Buckets that no sketch has: out of order, empty, or beyond the longest duration.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("a sketch has no such bucket: {0}")]
+#[error("invalid sketch bucket: {0}")]
 pub struct InvalidSketch(pub u16);
 
 impl Sketch {

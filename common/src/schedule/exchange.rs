@@ -104,7 +104,7 @@ pub enum Refusal {
     #[error("the monitor is not assigned to this agent")]
     NotAssigned,
     /// Too many are under way.
-    #[error("too many checks were asked for at once")]
+    #[error("too many checks were requested at the same time")]
     TooMany,
 }
 

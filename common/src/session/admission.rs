@@ -17,8 +17,8 @@ pub const FENCED_MAX: usize = 8;
 pub enum Refusal {
     /// The token is for another region.
     #[error(
-        "the token is for region {token}, the agent says {agent}; use a token of {agent}, or \
-         start the agent with --region {token}"
+        "the token is for region {token}, but the agent is configured for {agent}; use a token \
+         for {agent}, or start the agent with --region {token}"
     )]
     WrongRegion {
         /// The token's.
@@ -28,8 +28,8 @@ pub enum Refusal {
     },
     /// There is no version that both speak.
     #[error(
-        "the agent speaks protocol {theirs_oldest} to {theirs_newest}, the coordinator {} to {}; \
-         update the older of them",
+        "the agent supports protocol versions {theirs_oldest} to {theirs_newest}, but the \
+         coordinator supports {} to {}; upgrade whichever is older",
         PROTOCOLS.oldest,
         PROTOCOLS.newest
     )]
@@ -41,7 +41,7 @@ pub enum Refusal {
     },
     /// A newer process of the same agent has connected since.
     #[error(
-        "a newer process runs under this agent's name and token; give each agent a name of its own"
+        "a newer process connected with this agent's name and token; give each agent a unique name"
     )]
     Replaced,
 }

@@ -114,10 +114,10 @@ pub enum Effect {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Closed {
     /// The agent was silent for too long.
-    #[error("no pulse for {PULSES_MISSED} periods")]
+    #[error("no keepalive received for {PULSES_MISSED} intervals")]
     Silent,
     /// Results came that do not follow the last ones.
-    #[error("results out of order: number {came} came, {expected} was next")]
+    #[error("results out of order: received number {came}, expected {expected}")]
     OutOfOrder {
         /// The number that came.
         came: u64,
@@ -125,10 +125,10 @@ pub enum Closed {
         expected: u64,
     },
     /// More results came than there were credits.
-    #[error("more than {CREDITS} results were sent without waiting for an acknowledgement")]
+    #[error("more than {CREDITS} results were sent without waiting for an acknowledgment")]
     BeyondCredits,
     /// A second Hello came.
-    #[error("a second Hello came on one stream")]
+    #[error("received a second Hello on the same stream")]
     SecondHello,
     /// It had to end.
     #[error("the session has ended: {0:?}")]

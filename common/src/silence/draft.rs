@@ -73,7 +73,11 @@ impl SilenceDraft {
         let maintenance = self.maintenance.as_ref().and_then(|given| {
             let name = Name::parse(given);
             name.map_err(|error| {
-                problems.add("name", format!("`{given}` is no name"), error.to_string())
+                problems.add(
+                    "name",
+                    format!("`{given}` is not a valid name"),
+                    error.to_string(),
+                )
             })
             .ok()
         });
@@ -128,8 +132,11 @@ impl SilenceDraft {
         if cron.is_some() && end_date.is_some() {
             problems.add(
                 "until",
-                format!("`{}` has a date, but the silence repeats", self.until),
-                "give a time of day, such as 07:00, or --for",
+                format!(
+                    "`{}` includes a date, but the silence is recurring",
+                    self.until
+                ),
+                "specify a time of day, such as 07:00, or use --for",
             );
         }
         problems.or(())?;
@@ -183,21 +190,27 @@ impl SilenceDraft {
             (None, true) => problems.add(
                 "for",
                 "the silence has no end",
-                "give --for 2h, or --until 07:00",
+                "specify --for 2h or --until 07:00",
             ),
-            (Some(_), false) => {
-                problems.add("until", "is given beside --for", "give one of the two")
-            }
+            (Some(_), false) => problems.add(
+                "until",
+                "cannot be combined with --for",
+                "specify only one of them",
+            ),
             _ => {}
         }
         if !self.cron.is_empty() && (!self.at.is_empty() || !self.every.is_empty()) {
             problems.add(
                 "cron",
-                "is given beside --at or --every",
-                "give the start in one way",
+                "cannot be combined with --at or --every",
+                "specify the start in only one way",
             );
         } else if !self.every.is_empty() && self.at.is_empty() {
-            problems.add("every", "needs a start", "add --at, such as --at 22:00");
+            problems.add(
+                "every",
+                "requires a start time",
+                "add --at, such as --at 22:00",
+            );
         }
         problems
     }
@@ -208,8 +221,8 @@ impl SilenceDraft {
             name => TimeZone::get(name).unwrap_or_else(|_| {
                 problems.add(
                     "tz",
-                    format!("`{name}` is no time zone of the IANA database"),
-                    "write one such as Europe/Berlin, or UTC",
+                    format!("`{name}` is not a valid IANA time zone"),
+                    "use a name such as Europe/Berlin or UTC",
                 );
                 TimeZone::UTC
             }),
@@ -231,8 +244,8 @@ impl SilenceDraft {
             other => {
                 problems.add(
                     "every",
-                    format!("`{other}` is not known"),
-                    "use daily or weekly, or --cron",
+                    format!("`{other}` is not a valid recurrence"),
+                    "use daily or weekly, or specify --cron",
                 );
                 return None;
             }
@@ -242,7 +255,7 @@ impl SilenceDraft {
             problems.add(
                 "cron",
                 error.to_string(),
-                "write five fields, such as '30 2 * * sun'",
+                "use five fields, such as '30 2 * * sun'",
             )
         })
         .ok()
@@ -259,13 +272,13 @@ impl SilenceDraft {
             Some((span, schedule)) if span <= LONGEST => return Ok(schedule),
             Some(_) => problems.add(
                 field,
-                format!("with `{value}` it holds for more than 30 days without a break"),
-                "end it sooner, or pause the monitor",
+                format!("with `{value}`, the silence lasts more than 30 days without a break"),
+                "shorten the silence, or pause the monitor",
             ),
             None => problems.add(
                 field,
-                format!("with `{value}` it is over before it begins"),
-                "its end must be after its start and after now: look at --at and --tz too",
+                format!("with `{value}`, the silence ends before it starts"),
+                "the end must be in the future and after the start; also check --at and --tz",
             ),
         }
         Err(problems)
@@ -314,8 +327,8 @@ fn local(field: &str, given: &str, zone: &TimeZone, problems: &mut Problems) -> 
     if read.is_none() {
         problems.add(
             field,
-            format!("`{text}` is no time"),
-            "write 22:00, or '2027-03-28 02:30'; midnight is 00:00",
+            format!("`{text}` is not a valid time"),
+            "use a value such as 22:00 or '2027-03-28 02:30' (midnight is 00:00)",
         );
     }
     read

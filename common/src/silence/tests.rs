@@ -149,19 +149,19 @@ fn all_that_is_wrong_is_said_at_once() {
             "monitor=none;at=25:00;tz=Berlin;every=hourly",
             &["`none`", "`25:00`", "`Berlin`", "`hourly`", "no end"][..],
         ),
-        ("at=2027-01-01 10:00;for=1h", &["over before it begins"]),
+        ("at=2027-01-01 10:00;for=1h", &["ends before it starts"]),
         (
             "at=2027-02-02 10:00;until=2027-02-01 10:00",
-            &["over before it begins"],
+            &["ends before it starts"],
         ),
-        ("for=0s", &["over before it begins"]),
+        ("for=0s", &["ends before it starts"]),
         ("for=31d", &["`31d`", "30 days"]),
         ("cron=0 0 * 2,6,7 *;for=1d", &["without a break"]),
         ("cron=0 * * * *;for=1h", &["without a break"]),
-        ("cron=0 3 * * *;until=2027-02-01 10:00", &["repeats"]),
+        ("cron=0 3 * * *;until=2027-02-01 10:00", &["is recurring"]),
         (
             "cron=soon;at=10:00;for=1h;until=11:00",
-            &["`soon`", "beside --at", "beside --for"],
+            &["`soon`", "combined with --at", "combined with --for"],
         ),
     ] {
         let said = made(flags, time(NOW)).unwrap_err();

@@ -89,7 +89,7 @@ impl StatusPageDraft {
         let title = line("title", &self.title, &mut problems);
         let entries = self.entries(known, &mut problems);
         let logo = given(&self.logo).map(Logo::parse);
-        let logo = noted("logo", logo, "give a PNG or SVG file", &mut problems);
+        let logo = noted("logo", logo, "use a PNG or SVG file", &mut problems);
         let accent = given(&self.accent).map(Accent::parse);
         let accent = noted("accent", accent, "", &mut problems);
         let language = given(&self.language).map(str::parse::<Language>);
@@ -117,7 +117,7 @@ impl StatusPageDraft {
         let slug = match Slug::parse(&self.slug) {
             Ok(slug) => slug,
             Err(error) => {
-                let message = format!("`{}` cannot be the name of a page", cut(&self.slug));
+                let message = format!("`{}` is not a valid status page name", cut(&self.slug));
                 problems.add("name", message, error.to_string());
                 return None;
             }
@@ -126,7 +126,7 @@ impl StatusPageDraft {
         let is_hidden = public_url.is_some_and(|url| BasePath::of(url).to_string() == PAGES)
             && is_served(&format!("/{slug}"));
         if is_hidden {
-            let message = format!("`{slug}` is a page of the dashboard below {PAGES}");
+            let message = format!("`{slug}` conflicts with a dashboard page under {PAGES}");
             problems.add("name", message, "choose another name");
         }
         Some(slug)
@@ -136,12 +136,12 @@ impl StatusPageDraft {
         let texts = self.monitors.iter().map(|text| text.trim());
         let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
         if texts.is_empty() {
-            let remedy = "name at least one monitor or heartbeat";
-            problems.add("monitors", "the page would show nothing", remedy);
+            let remedy = "specify at least one monitor or heartbeat";
+            problems.add("monitors", "the page has no entries", remedy);
         }
         if texts.len() > ENTRIES_MAX {
-            let message = format!("there are {} entries", texts.len());
-            let remedy = format!("a page shows at most {ENTRIES_MAX}: make a second one");
+            let message = format!("too many entries ({})", texts.len());
+            let remedy = format!("a page can have at most {ENTRIES_MAX}; create a second page");
             problems.add("monitors", message, remedy);
             return Vec::new();
         }
@@ -149,8 +149,8 @@ impl StatusPageDraft {
         let entries = texts.into_iter().filter_map(|text| {
             let entry = entry(text, known, problems)?;
             if !names.insert(entry.name.clone()) {
-                let message = format!("two entries are called `{}`", entry.name);
-                let remedy = "give one of them another public name: NAME=PUBLIC NAME";
+                let message = format!("two entries are named `{}`", entry.name);
+                let remedy = "give one of them a different public name: NAME=PUBLIC NAME";
                 problems.add("monitors", message, remedy);
             }
             Some(entry)
@@ -159,7 +159,7 @@ impl StatusPageDraft {
     }
 
     fn host(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<String> {
-        const WRITE: &str = "write a host name, such as status.example.com";
+        const WRITE: &str = "use a hostname such as status.example.com";
         let host = given(&self.host)?;
         let mut refuse = |message: String, remedy: &str| {
             problems.add("host", message, remedy);
@@ -172,11 +172,14 @@ impl StatusPageDraft {
         };
         let is_domain = name.parse::<std::net::IpAddr>().is_err() && !name.starts_with('*');
         if !is_domain || name == "localhost" {
-            return refuse(format!("`{shown}` is no name that a page can have"), WRITE);
+            return refuse(
+                format!("`{shown}` cannot be used as a custom domain"),
+                WRITE,
+            );
         }
         if public_url.and_then(Url::host_str) == Some(&name) {
-            let message = format!("`{shown}` is the dashboard's own, by --public-url");
-            return refuse(message, "take another name for this page");
+            let message = format!("`{shown}` is the dashboard's hostname (set by --public-url)");
+            return refuse(message, "choose a different domain for this page");
         }
         Some(name)
     }
@@ -193,8 +196,8 @@ pub fn host_taken<'a>(
     let other = others.find(|other| other.id != page.id && other.host.as_ref() == Some(host))?;
     Some(Problem {
         field: "host".to_owned(),
-        message: format!("`{host}` is that of status page `{}`", other.slug),
-        remedy: "each page has a name of its own".to_owned(),
+        message: format!("`{host}` is already used by status page `{}`", other.slug),
+        remedy: "use a different domain for each page".to_owned(),
         dangling: false,
     })
 }
@@ -208,13 +211,14 @@ fn entry(text: &str, known: &Known<'_>, problems: &mut Problems) -> Option<PageE
     let Some((watched, name)) = (known.watched)(parts.name) else {
         let remedy = if parts.name.contains(',') {
             // Only a flag takes commas between entries; files and the form do not.
-            "write a list with one entry per line, without commas".to_owned()
+            "use a list with one entry per line, without commas".to_owned()
         } else if let Some((_, meant)) = (known.watched)(&parts.name.to_lowercase()) {
             format!("did you mean `{meant}`?")
         } else {
-            "check the spelling, or add it first; an entry is [GROUP/]NAME[=PUBLIC NAME]".to_owned()
+            "check the spelling, or create it first (entry format: [GROUP/]NAME[=PUBLIC NAME])"
+                .to_owned()
         };
-        let message = format!("there is no monitor or heartbeat `{}`", cut(parts.name));
+        let message = format!("monitor or heartbeat `{}` does not exist", cut(parts.name));
         problems.add_dangling("monitors", message, remedy);
         return None;
     };
@@ -233,10 +237,10 @@ fn label(entry: &str, text: &str, problems: &mut Problems) -> Option<String> {
     let fits = (1..=TEXT_MAX).contains(&text.chars().count())
         && !text.chars().any(|c| c.is_control() || "/=,".contains(c));
     if !fits {
-        let message = format!("`{}` is no entry", cut(entry));
+        let message = format!("`{}` is not a valid entry", cut(entry));
         let remedy = format!(
-            "write [GROUP/]NAME[=PUBLIC NAME]; a group and a public name have 1 to {TEXT_MAX} characters and \
-             none of / = ,"
+            "use [GROUP/]NAME[=PUBLIC NAME]; the group and public name must have 1 to {TEXT_MAX} \
+             characters and cannot contain / = ,"
         );
         problems.add("monitors", message, remedy);
     }
@@ -249,10 +253,13 @@ fn line(field: &str, text: &str, problems: &mut Problems) -> Option<String> {
         (1..=TEXT_MAX).contains(&text.chars().count()) && !text.chars().any(char::is_control);
     if !fits {
         let message = match text.is_empty() {
-            true => "is missing".to_owned(),
-            false => format!("`{}` cannot be shown", cut(&text)),
+            true => "is required".to_owned(),
+            false => format!(
+                "`{}` is too long or contains control characters",
+                cut(&text)
+            ),
         };
-        let remedy = format!("write 1 to {TEXT_MAX} characters in one line");
+        let remedy = format!("use 1 to {TEXT_MAX} characters on a single line");
         problems.add(field, message, remedy);
     }
     fits.then(|| text.into_owned())

@@ -51,7 +51,9 @@ impl Logo {
     pub fn of(bytes: &[u8]) -> Result<Self, String> {
         if bytes.len() > LOGO_MAX {
             let kilobytes = bytes.len().div_ceil(1000);
-            return Err(format!("it has {kilobytes} kB; at most 100 kB are allowed"));
+            return Err(format!(
+                "the image is too large ({kilobytes} kB; the limit is 100 kB)"
+            ));
         }
         let is_svg = || {
             let text = std::str::from_utf8(bytes).unwrap_or_default();
@@ -62,7 +64,7 @@ impl Logo {
         let kind = match bytes {
             _ if bytes.starts_with(PNG) => LogoKind::Png,
             _ if is_svg() => LogoKind::Svg,
-            _ => return Err("it is neither a PNG nor an SVG".to_owned()),
+            _ => return Err("the image is not a PNG or SVG".to_owned()),
         };
         Ok(Self {
             kind,
@@ -77,9 +79,9 @@ impl Logo {
     pub fn parse(url: &str) -> Result<Self, String> {
         let data = url.trim().strip_prefix("data:");
         let data = data.and_then(|data| data.split_once(";base64,"));
-        let (_, data) = data.ok_or("it is no data: URL in base64")?;
+        let (_, data) = data.ok_or("not a base64-encoded data: URL")?;
         let bytes = STANDARD.decode(data.trim());
-        Self::of(&bytes.map_err(|_| "its base64 is broken")?)
+        Self::of(&bytes.map_err(|_| "the base64 data is invalid")?)
     }
 
     /// The picture as a `data:` URL.
@@ -98,10 +100,10 @@ pub struct Accent([u8; 3]);
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidAccent {
     /// It is no colour.
-    #[error("`{0}` is no colour; write '#RRGGBB', such as '#1f5f8b'")]
+    #[error("`{0}` is not a valid color; use '#RRGGBB', such as '#1f5f8b'")]
     Format(String),
     /// White text on it is hard to read; this shade of it would do.
-    #[error("white text on it would be hard to read; '{0}' is dark enough")]
+    #[error("the color has too little contrast with white text; use a darker one, such as '{0}'")]
     Light(Accent),
 }
 
@@ -207,7 +209,7 @@ impl std::str::FromStr for Language {
         let found = all.find(|one| one.as_str().eq_ignore_ascii_case(text.trim()));
         found.ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "en, de, fr, es, zh",
+            allowed: "en, de, fr, es or zh",
         })
     }
 }

@@ -90,7 +90,7 @@ pub struct Slug(String);
 
 /// A text that cannot be the name of a page.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("use 1 to {SLUG_MAX} of a-z, 0-9 and -, such as {0}")]
+#[error("use 1 to {SLUG_MAX} characters from a-z, 0-9 and -, such as {0}")]
 pub struct InvalidSlug(String);
 
 impl Slug {

@@ -90,9 +90,11 @@ pub fn text(given: &str) -> Result<String, String> {
         .find(|c| c.is_control() && !matches!(c, '\n' | '\t'));
     match (count, odd) {
         (0, _) => Err("is empty".to_owned()),
-        _ if count > TEXT_MAX => Err(format!("has {count} characters; {TEXT_MAX} are allowed")),
+        _ if count > TEXT_MAX => Err(format!(
+            "is too long ({count} characters; the limit is {TEXT_MAX})"
+        )),
         (_, Some(odd)) => Err(format!(
-            "has the control character U+{:04X}, which cannot be shown",
+            "contains the control character U+{:04X}, which cannot be displayed",
             u32::from(odd)
         )),
         _ => Ok(text),

@@ -51,15 +51,15 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
         ])
     );
     for (wrong, said) in [
-        (&["db"][..], "no monitor or heartbeat `db`"),
+        (&["db"][..], "monitor or heartbeat `db` does not exist"),
         (&["api, shop"], "one entry per line"),
         (&["Core/Shop"], "did you mean `shop`?"),
         (&["shpo"], "check the spelling"),
-        (&[], "would show nothing"),
-        (&["api=", "shop"], "`api=` is no entry"),
-        (&["/api"], "`/api` is no entry"),
-        (&["api=a/b"], "none of / = ,"),
-        (&["api", "shop=api"], "two entries are called `api`"),
+        (&[], "has no entries"),
+        (&["api=", "shop"], "`api=` is not a valid entry"),
+        (&["/api"], "`/api` is not a valid entry"),
+        (&["api=a/b"], "cannot contain / = ,"),
+        (&["api", "shop=api"], "two entries are named `api`"),
     ] {
         let error = read(wrong).unwrap_err();
         assert!(error.contains(said), "{wrong:?}: {error}");
@@ -82,11 +82,11 @@ fn all_that_is_wrong_with_a_page_is_said_at_once() {
     let error = error.unwrap_err();
     for said in [
         "such as acme-co",
-        "title: is missing",
-        "neither a PNG nor an SVG",
-        "hard to read",
-        "`nl` is not one of en, de",
-        "has more than a host",
+        "title: is required",
+        "not a PNG or SVG",
+        "too little contrast",
+        "invalid value `nl` (expected en, de",
+        "contains more than a hostname",
         "`db`",
     ] {
         assert!(error.contains(said), "{said}: {error}");
@@ -105,10 +105,10 @@ fn a_host_name_is_one_pages_alone() {
     let page = with(" Status.Example.com. ").unwrap();
     assert_eq!(page.host.as_deref(), Some("status.example.com"));
     for (wrong, said) in [
-        ("mon.example.com", "the dashboard's own"),
-        ("127.0.0.1", "no name that a page can have"),
-        ("localhost", "no name that a page can have"),
-        ("*.example.com", "no name that a page can have"),
+        ("mon.example.com", "the dashboard's hostname"),
+        ("127.0.0.1", "cannot be used as a custom domain"),
+        ("localhost", "cannot be used as a custom domain"),
+        ("*.example.com", "cannot be used as a custom domain"),
         ("status.example.com:8440", "more than a host"),
     ] {
         let error = with(wrong).unwrap_err();
@@ -143,7 +143,12 @@ fn white_text_on_an_accent_is_easy_to_read() {
     let read = |text: &str| Accent::parse(text).map(|accent| accent.to_string());
     assert_eq!(read("#1F5F8B").unwrap(), "#1f5f8b");
     assert_eq!(read(" 036 ").unwrap(), "#003366");
-    assert!(read("blue").unwrap_err().to_string().contains("no colour"));
+    assert!(
+        read("blue")
+            .unwrap_err()
+            .to_string()
+            .contains("not a valid color")
+    );
     let error = read("#ffd400").unwrap_err().to_string();
     let shade = error.split('\'').nth(1).unwrap();
     assert_eq!(read(shade).as_deref(), Ok(shade), "{error}");

@@ -115,8 +115,8 @@ impl Percent {
 impl fmt::Display for Percent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::ALL => f.pad("100 %"),
-            Self(parts) => f.pad(&format!("{}.{:02} %", parts / 100, parts % 100)),
+            Self::ALL => f.pad("100%"),
+            Self(parts) => f.pad(&format!("{}.{:02}%", parts / 100, parts % 100)),
         }
     }
 }
@@ -131,14 +131,14 @@ mod tests {
             let millis = Duration::from_millis;
             Percent::of(millis(part), millis(whole)).map(|share| share.to_string())
         };
-        assert_eq!(percent(99_996, 100_000).as_deref(), Some("99.99 %"));
+        assert_eq!(percent(99_996, 100_000).as_deref(), Some("99.99%"));
         assert_eq!(
             percent(7_776_000_000 - 1, 7_776_000_000).as_deref(),
-            Some("99.99 %"),
+            Some("99.99%"),
             "one millisecond of 90 days"
         );
-        assert_eq!(percent(5, 5).as_deref(), Some("100 %"));
-        assert_eq!(percent(1, 100_000).as_deref(), Some("0.00 %"));
+        assert_eq!(percent(5, 5).as_deref(), Some("100%"));
+        assert_eq!(percent(1, 100_000).as_deref(), Some("0.00%"));
         assert_eq!(percent(0, 0), None);
         let written = Percent(9_995).as_f64().to_string();
         assert_eq!(written, "99.95");

@@ -109,7 +109,7 @@ fn without_marks_there_is_no_figure_and_incidents_count_all_the_same() {
     };
     let [uptime] = log.at(at(3600)).of(ID, at(0), Judged::Yes, [span]);
     assert_eq!((uptime.uptime(), uptime.outages), (None, 1));
-    assert_eq!(uptime.coverage().unwrap().to_string(), "0.00 %");
+    assert_eq!(uptime.coverage().unwrap().to_string(), "0.00%");
 }
 
 #[test]

@@ -100,20 +100,15 @@ impl Client {
     pub(crate) async fn connect(context: &Context) -> Result<Self, Failure> {
         let endpoint = &context.endpoint;
         let bad = |why: String| {
-            let hint = "write https:// with a host and a port, such as https://localhost:8441";
+            let hint = "use an https:// URL with a host and port, such as https://localhost:8441";
             Failure::new(exit::FAILED, format!("endpoint `{endpoint}`: {why}"), hint)
         };
         if !endpoint.starts_with("https://") {
-            return Err(bad("the token is sent over TLS only".to_owned()));
+            return Err(bad("the token can only be sent over TLS".to_owned()));
         }
         let token = format!("Bearer {}", context.token).parse();
-        let token = token.map_err(|_| {
-            Failure::new(
-                exit::DENIED,
-                "the token has characters that no token has",
-                "",
-            )
-        })?;
+        let token = token
+            .map_err(|_| Failure::new(exit::DENIED, "the token contains invalid characters", ""))?;
         let mut tls = match &context.ca {
             Some(pem) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(pem)),
             None => ClientTlsConfig::new().with_native_roots(),
@@ -135,12 +130,12 @@ impl Client {
             .map_err(|error| match refused_name(&error) {
                 Some(name) => {
                     let message = format!(
-                        "the certificate of the coordinator at {endpoint} does not name {name}"
+                        "the certificate of the coordinator at {endpoint} is not valid for {name}"
                     );
                     Failure::new(exit::UNREACHABLE, message, NAME_REMEDY)
                 }
                 None if is_plain(&error) => {
-                    let message = format!("no TLS is spoken at {endpoint}");
+                    let message = format!("the server at {endpoint} does not use TLS");
                     Failure::new(exit::UNREACHABLE, message, PLAIN_REMEDY)
                 }
                 None => Failure::unreachable(endpoint, &cause(&error)),

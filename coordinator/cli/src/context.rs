@@ -14,7 +14,7 @@ use crate::failure::{Failure, exit};
 const HERE: &str = "./vigilmon-data/context.toml";
 const IN_HOME: &str = ".config/vigilmon/context.toml";
 /// Over the flags that every command has.
-pub(crate) const GLOBAL: &str = "Global options, also read from VIGILMON_ and their name";
+pub(crate) const GLOBAL: &str = "Global options (also read from variables such as VIGILMON_TOKEN)";
 /// Longest context file, in bytes.
 const FILE_MAX: u64 = 1024 * 1024;
 /// The only project of this version.
@@ -23,7 +23,8 @@ const DEFAULT_PROJECT: &str = "default";
 /// The flags that say which coordinator is meant.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ContextFlags {
-    /// The context file: endpoint, authority and token
+    /// Context file with the endpoint, CA certificate and token
+    /// [default: ./vigilmon-data/context.toml, then ~/.config/vigilmon/context.toml]
     #[arg(
         long,
         global = true,
@@ -33,7 +34,7 @@ pub(crate) struct ContextFlags {
         env = "VIGILMON_CONTEXT"
     )]
     context: Option<PathBuf>,
-    /// The coordinator's gRPC address, such as https://localhost:8441
+    /// gRPC address of the coordinator, such as https://localhost:8441
     #[arg(
         long,
         global = true,
@@ -43,7 +44,7 @@ pub(crate) struct ContextFlags {
         env = "VIGILMON_ENDPOINT"
     )]
     endpoint: Option<String>,
-    /// The API token; @FILE reads a file, env:NAME a variable
+    /// API token. Use @FILE or env:NAME to read it from a file or an environment variable
     #[arg(
         long,
         global = true,
@@ -54,7 +55,7 @@ pub(crate) struct ContextFlags {
         hide_env_values = true
     )]
     token: Option<String>,
-    /// The authority to trust, a PEM file
+    /// CA certificate (PEM) for verifying the coordinator
     #[arg(
         long,
         global = true,
@@ -64,7 +65,7 @@ pub(crate) struct ContextFlags {
         env = "VIGILMON_CA"
     )]
     ca: Option<PathBuf>,
-    /// The project
+    /// Project name [default: default]
     #[arg(
         long,
         global = true,
@@ -121,7 +122,10 @@ impl ContextFlags {
             None if complete => File::default(),
             None => return Err(self.nowhere()),
         };
-        let missing = |what: &str| Failure::usage(format!("no {what} is given"), String::new());
+        let missing = |what: &str| {
+            let hint = format!("use --{what}, or set `{what}` in the context file");
+            Failure::usage(format!("no {what} specified"), hint)
+        };
         let project = self.project.clone().or(file.project);
         let project = project.unwrap_or_else(|| DEFAULT_PROJECT.to_owned());
         if project != DEFAULT_PROJECT {
@@ -164,7 +168,7 @@ impl ContextFlags {
                 false => Err(Failure::new(
                     exit::UNREACHABLE,
                     format!("the context file {} does not exist", path.display()),
-                    "start `vigilmon up` first, or name another with --context",
+                    "run `vigilmon up` first, or specify another file with --context",
                 )),
             };
         }
@@ -177,9 +181,9 @@ impl ContextFlags {
 
     fn nowhere(&self) -> Failure {
         let message = format!(
-            "no context: neither --context FILE, nor $VIGILMON_CONTEXT, nor {HERE}, nor ~/{IN_HOME}"
+            "no context file found (tried --context, $VIGILMON_CONTEXT, {HERE} and ~/{IN_HOME})"
         );
-        let hint = "start one with `vigilmon up`, or give --endpoint, --token and --ca";
+        let hint = "run `vigilmon up`, or specify --endpoint, --token and --ca";
         Failure::new(exit::UNREACHABLE, message, hint)
     }
 }
@@ -187,11 +191,15 @@ impl ContextFlags {
 fn read(path: &Path) -> Result<File, Failure> {
     let text = files::text(path, FILE_MAX).map_err(|error| unreadable(path, &error))?;
     toml::from_str(&text).map_err(|error| {
-        let message = format!("{} is no context file: {}", path.display(), error.message());
+        let message = format!(
+            "{} is not a valid context file: {}",
+            path.display(),
+            error.message()
+        );
         Failure::new(
             exit::FAILED,
             message,
-            "`vigilmon up` writes one into its data folder",
+            "use the context.toml that `vigilmon up` writes to its data directory",
         )
     })
 }
@@ -229,20 +237,20 @@ fn secret_by(
     if let Some(path) = given.strip_prefix('@') {
         let text = file(flag, path, files::VALUE_MAX)?;
         return read(&text).map(str::to_owned).map_err(|error| {
-            let hint = "put the value alone into the file";
+            let hint = "put only the value in the file";
             Failure::new(exit::FAILED, format!("{flag}: {path} {error}"), hint)
         });
     }
     if let Some(name) = given.strip_prefix("env:") {
         let Ok(text) = std::env::var(name) else {
             return Err(Failure::usage(
-                format!("{flag}: the variable {name} is not set"),
-                "export it first",
+                format!("{flag}: the environment variable {name} is not set"),
+                "export the variable first",
             ));
         };
         return read(&text).map(str::to_owned).map_err(|error| {
-            let message = format!("{flag}: the variable {name} {error}");
-            Failure::usage(message, "export the value alone")
+            let message = format!("{flag}: the environment variable {name} {error}");
+            Failure::usage(message, "set the variable to the value only")
         });
     }
     Ok(given.to_owned())

@@ -57,9 +57,9 @@ impl Failure {
     /// The coordinator at `endpoint` does not answer.
     pub(crate) fn unreachable(endpoint: &str, why: &str) -> Self {
         let hint = if why.contains("certificate") {
-            "give the coordinator's authority with --ca (its DATA/ca.pem)"
+            "specify the coordinator's CA certificate (DATA/ca.pem) with --ca"
         } else {
-            "is it running? start it with `vigilmon up`, or name it with --endpoint"
+            "start it with `vigilmon up`, or specify its address with --endpoint"
         };
         let message = format!("cannot reach the coordinator at {endpoint} ({why})");
         Self::new(exit::UNREACHABLE, message, hint)
@@ -83,7 +83,7 @@ impl From<Status> for Failure {
             Code::NotFound => (exit::NOT_FOUND, hint),
             Code::Unauthenticated => (
                 exit::DENIED,
-                "the token of the context is not good; see --token".to_owned(),
+                "specify a valid token with --token or in the context file".to_owned(),
             ),
             Code::PermissionDenied => (exit::DENIED, hint),
             Code::Unavailable | Code::DeadlineExceeded => (exit::UNREACHABLE, hint),

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::marker::PhantomData;
 use std::path::Path;
 
-use clap::builder::PossibleValuesParser;
+use clap::builder::{PossibleValuesParser, Resettable, Str};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::convert;
@@ -25,6 +25,7 @@ use crate::failure::{Failure, exit};
 use crate::{logo, pem};
 
 mod errors;
+mod help;
 
 pub(crate) use errors::FlagErrors;
 
@@ -98,7 +99,13 @@ impl<M> std::fmt::Debug for Flags<M> {
 
 impl<M: FromFlags> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
-        command.args(flags::<M>().map(|(key, flag)| arg(key, flag)))
+        // An edit keeps the stored value of a flag that is omitted, so defaults do not apply.
+        let with_defaults = command.get_name() != "edit";
+        command.args(flags::<M>().map(|(key, flag)| {
+            arg(key, flag)
+                .help(help::text(key, flag, with_defaults))
+                .help_heading(Resettable::from(help::heading::<M>(flag).map(Str::from)))
+        }))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -172,8 +179,8 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
     let arg = Arg::new(flag.id())
         .long(flag.id())
         .value_name(flag.value_name())
-        .allow_hyphen_values(flag.allows_hyphen)
-        .help(flag.help);
+        .visible_aliases(key.also.filter(|alias| *alias != flag.id()))
+        .allow_hyphen_values(flag.allows_hyphen);
     match &key.value {
         // PEM may be pasted: it begins with `-`, and what clap takes for a wrong flag it prints.
         ValueType::Certificates(_) | ValueType::PrivateKey(_) => arg.allow_hyphen_values(true),
@@ -190,6 +197,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
             .value_parser(scalar::truth),
         ValueType::Word(words, _) if words.remedy.is_none() => arg
             .value_parser(PossibleValuesParser::new(words.list()))
+            .hide_possible_values(true)
             .ignore_case(true),
         ValueType::Names(_)
         | ValueType::Regions(_)
@@ -275,11 +283,10 @@ impl<M: FromFlags> Flags<M> {
             let mut having = kinds::<M>().filter(|one| one.key(flag.id()).is_some());
             let key = match (&kind, having.next()) {
                 (Some(kind), Some(other)) => kind.key(flag.id()).ok_or_else(|| {
-                    let message =
-                        format!("{}: {} has no such option", flag.name(), kind.table.what);
+                    let message = format!("{}: not an option of {}", flag.name(), kind.table.what);
                     let having = std::iter::once(other).chain(having);
                     let having: Vec<String> = having.map(|one| format!("--{}", one.name)).collect();
-                    let hint = format!("leave it out; it goes with {}", having.join(", "));
+                    let hint = format!("remove it; it applies only to {}", having.join(", "));
                     Failure::usage(message, hint)
                 }),
                 // It is about every kind, or nobody said which one is meant.
@@ -373,8 +380,8 @@ fn word(flag: &str, words: &Words, text: &str) -> Result<i32, Failure> {
 /// An empty one is no way to say UTC: it is a variable that was not set.
 fn time_zone(flag: &str, given: String) -> Result<String, Failure> {
     if given.trim().is_empty() {
-        let hint = "write a name like Europe/Berlin, or UTC";
-        return Err(Failure::usage(format!("{flag}: is empty"), hint));
+        let hint = "use a time zone such as Europe/Berlin or UTC";
+        return Err(Failure::usage(format!("{flag}: must not be empty"), hint));
     }
     Ok(given)
 }
@@ -421,8 +428,8 @@ fn body(flag: &str, given: String) -> Result<String, Failure> {
     };
     if text.len() > BODY_MAX {
         return Err(Failure::usage(
-            format!("{flag}: it is over 1 MiB"),
-            "send a smaller one",
+            format!("{flag}: exceeds the limit of 1 MiB"),
+            "use a smaller body",
         ));
     }
     Ok(text)
@@ -437,7 +444,7 @@ fn image(flag: &str, path: &str) -> Result<String, Failure> {
 /// `5m=CHANNEL,CHANNEL`.
 fn step(flag: &str, text: &str) -> Result<v1::RouteStep, Failure> {
     value::step(text).map_err(|wrong| {
-        let hint = format!("write {flag} 5m=CHANNEL");
+        let hint = format!("use {flag} 5m=CHANNEL");
         Failure::usage(format!("{flag}: {}", wrong.message), hint)
     })
 }

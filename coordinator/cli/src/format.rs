@@ -13,6 +13,8 @@ use crate::output::columns;
 const ID_SHOWN_MIN: usize = 8;
 /// How wide a sheet about one thing is, where nothing in it is longer.
 pub(crate) const COLUMNS: usize = 80;
+/// The column at which the values of a detail view start.
+pub(crate) const INDENT: usize = 16;
 
 /// How many characters tell all of these ids apart; commands take as many.
 pub(crate) fn id_shown(mut ids: Vec<&str>) -> usize {
@@ -100,6 +102,16 @@ pub(crate) fn clock_text(at: Option<&prost_types::Timestamp>) -> String {
     text.get(11..16).map_or(text.clone(), str::to_owned)
 }
 
+/// One line of a detail view: a label and its value.
+pub(crate) fn field(label: &str, value: &str) -> String {
+    format!("  {label:<width$} {value}", width = INDENT - 3)
+}
+
+/// Like [`field`], but wraps a long value.
+pub(crate) fn wrapped_field(label: &str, value: &str) -> Vec<String> {
+    wrapped(&field(label, ""), value)
+}
+
 /// Lines of a sheet about one thing: a label, and pieces of text behind it, as many on a line as 80
 /// columns hold.
 pub(crate) fn filled(
@@ -107,7 +119,7 @@ pub(crate) fn filled(
     pieces: impl IntoIterator<Item = String>,
     between: &str,
 ) -> Vec<String> {
-    filled_behind(&format!("  {label:<9} "), pieces, between, COLUMNS)
+    filled_behind(&field(label, ""), pieces, between, COLUMNS)
 }
 
 /// A text in lines of 80 columns behind a head of blanks and a label; none of its words is broken.
@@ -186,6 +198,14 @@ pub(crate) fn token_state(
         (true, _) => "revoked",
         (false, true) => "expired",
         (false, false) => "good",
+    }
+}
+
+/// A token state as tables show it. JSON uses `good` for a valid token.
+pub(crate) fn token_state_text(state: &str) -> String {
+    match state {
+        "good" => "valid".to_owned(),
+        other => other.to_owned(),
     }
 }
 
@@ -351,14 +371,14 @@ mod tests {
             let pieces = pieces.iter().map(|&piece| piece.to_owned());
             filled("label", pieces, "; ")
         };
-        assert_eq!(filled(&["a", "b c"]), ["  label     a; b c"]);
-        let (long, longer) = ("x".repeat(33), "y y ".repeat(30));
+        assert_eq!(filled(&["a", "b c"]), ["  label         a; b c"]);
+        let (long, longer) = ("x".repeat(31), "y y ".repeat(30));
         let lines = filled(&[&long, &long[1..], "z", &longer]);
         assert_eq!(lines[0].len(), 80);
         assert!(lines[0].ends_with("x;"), "{lines:?}");
         assert_eq!(
             lines[1..],
-            [format!("{:12}z;", ""), format!("{:12}{longer}", "")]
+            [format!("{:16}z;", ""), format!("{:16}{longer}", "")]
         );
     }
 

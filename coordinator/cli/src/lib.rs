@@ -7,6 +7,7 @@ use vigilmon_common::text::Lookalike;
 
 use crate::failure::exit;
 
+mod aliases;
 mod client;
 mod commands;
 mod configuration;
@@ -18,15 +19,24 @@ mod logo;
 mod output;
 mod pages;
 mod pem;
+#[cfg(test)]
+mod reference;
 mod whole_file;
 
 /// An open, self-hosted, distributed uptime monitor
 #[derive(Debug, Parser)]
-#[command(name = "vigilmon", version, propagate_version = true, term_width = 80)]
+#[command(
+    name = "vigilmon",
+    version = commands::version(),
+    propagate_version = true,
+    term_width = 80,
+    mut_subcommands = aliases::add,
+    after_help = "Examples:\n  vigilmon up --demo\n  vigilmon monitor add api --http https://api.example.com/health"
+)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     context: context::ContextFlags,
-    /// How data is printed: table, json or yaml; `uptime` also as csv
+    /// Output format: table, json or yaml; `uptime` also supports csv
     #[arg(
         short,
         long,
@@ -40,7 +50,7 @@ pub(crate) struct Arguments {
         env = "VIGILMON_OUTPUT"
     )]
     output: output::Output,
-    /// Without colours
+    /// Disable colored output
     #[arg(
         long,
         global = true,
@@ -78,12 +88,12 @@ fn lookalike(arguments: impl Iterator<Item = String>, said: &str) -> Option<Stri
             return None;
         }
         let remedy = match (at, one.meant) {
-            (0, Some('-')) => "write `--`".to_owned(),
+            (0, Some('-')) => "use `--`".to_owned(),
             _ => one.remedy(),
         };
         let at = at + 1;
         Some(format!(
-            "hint: argument {place} has {one} as its character {at}: {remedy}, unless it is meant"
+            "hint: argument {place} contains {one} at position {at}: {remedy}, unless it is intentional"
         ))
     })
 }
@@ -142,7 +152,7 @@ mod tests {
             "–http",
             "https://example.com",
         ]);
-        let said = "argument 4 has a typographic dash (U+2013) as its character 1: write `--`";
+        let said = "argument 4 contains a typographic dash (U+2013) at position 1: use `--`";
         assert!(
             dash.as_deref().is_some_and(|hint| hint.contains(said)),
             "{dash:?}"
@@ -150,7 +160,7 @@ mod tests {
         let secret = named(&["vigilmon", "hunter2\u{a0}"]).unwrap();
         assert!(!secret.contains("hunter"), "{secret}");
         assert_eq!(named(&["vigilmon", "Störung", "支付"]), None);
-        let refused = "leave out `’`: names have letters, digits, spaces and . _ -";
+        let refused = "remove `’`: names can contain only letters, digits, spaces and . _ -";
         assert_eq!(said_with(&["vigilmon", "Ana’s blog"], refused), None);
     }
 

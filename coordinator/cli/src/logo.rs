@@ -8,7 +8,7 @@ use std::path::Path;
 use vigilmon_common::status_page::Logo;
 
 /// What to give instead of what is no logo.
-pub(crate) const REMEDY: &str = "give an SVG or PNG file";
+pub(crate) const REMEDY: &str = "specify an SVG or PNG file";
 /// So much of a file is read, in bytes: enough to say how large a photograph is.
 const READ_MAX: u64 = 32_000_000;
 
@@ -25,7 +25,7 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
         return Logo::parse(given).map(|logo| logo.data_url());
     }
     if given.starts_with("https://") || given.starts_with("http://") {
-        return Err(format!("{given} is on the web; save the picture first"));
+        return Err(format!("{given} is a URL; download the image first"));
     }
     let mut bytes = Vec::new();
     let file = File::open(folder.join(given));
@@ -33,7 +33,7 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
     read.map_err(|error| format!("{given} cannot be read: {error}"))?;
     if bytes.len() as u64 == READ_MAX {
         return Err(format!(
-            "{given}: it has over 32 MB; at most 100 kB are allowed"
+            "{given}: the image is too large (over 32 MB; the limit is 100 kB)"
         ));
     }
     let logo = Logo::of(&bytes).map_err(|wrong| format!("{given}: {wrong}"))?;
@@ -66,14 +66,14 @@ mod tests {
         std::fs::write(folder.path().join("photo.png"), [0; 250_001]).unwrap();
         for (given, said) in [
             ("missing.png", "missing.png cannot be read: "),
-            ("notes.txt", "notes.txt: it is neither a PNG nor an SVG"),
-            ("photo.png", "photo.png: it has 251 kB; at most 100 kB"),
+            ("notes.txt", "notes.txt: the image is not a PNG or SVG"),
+            ("photo.png", "photo.png: the image is too large (251 kB;"),
             (".", ". cannot be read: "),
-            ("/dev/zero", "/dev/zero: it has over 32 MB"),
-            ("data:text/plain,x", "it is no data: URL in base64"),
+            ("/dev/zero", "/dev/zero: the image is too large (over 32 MB"),
+            ("data:text/plain,x", "not a base64-encoded data: URL"),
             (
                 "https://example.com/a.png",
-                "https://example.com/a.png is on the web",
+                "https://example.com/a.png is a URL",
             ),
         ] {
             let refused = read(given, folder.path()).unwrap_err();

@@ -32,14 +32,14 @@ pub(crate) enum Format {
 /// What `-o` takes.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, clap::ValueEnum)]
 pub(crate) enum Output {
-    /// For people.
+    /// Human-readable text
     #[default]
     Table,
-    /// For scripts.
+    /// JSON, for scripts
     Json,
-    /// The values of JSON, for people who read more than they script.
+    /// The same data as JSON, in YAML
     Yaml,
-    /// For spreadsheets: only of reports.
+    /// CSV, for `uptime` only
     Csv,
 }
 
@@ -76,7 +76,7 @@ fn judge(printed: std::io::Result<()>) {
     if error.kind() == std::io::ErrorKind::BrokenPipe {
         std::process::exit(exit::DONE.into());
     }
-    self::error(&format!("cannot print: {error}"), "");
+    self::error(&format!("cannot write to standard output: {error}"), "");
     std::process::exit(exit::FAILED.into());
 }
 

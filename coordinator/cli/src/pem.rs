@@ -21,9 +21,11 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
         return match std::env::var(name) {
             Ok(text) if is_pem(&text) => Ok(text),
             Ok(_) => Err(format!(
-                "the variable {name} holds no PEM; it begins with -----BEGIN"
+                "the environment variable {name} contains no PEM data (no -----BEGIN line)"
             )),
-            Err(_) => Err(format!("the variable {name} is not set; export it first")),
+            Err(_) => Err(format!(
+                "the environment variable {name} is not set; export it first"
+            )),
         };
     }
     let path = folder.join(given.strip_prefix('@').unwrap_or(given));
@@ -34,19 +36,19 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
         .and_then(|file| file.take(VALUE_MAX + 1).read_to_end(&mut bytes))
         .map_err(|error| format!("cannot read {shown}: {error}"))?;
     if bytes.len() as u64 > VALUE_MAX {
-        return Err(format!("{shown}: it is longer than {VALUE_MAX} bytes"));
+        return Err(format!("{shown} is larger than {VALUE_MAX} bytes"));
     }
     match text::decode(&bytes) {
         Ok(text) if is_pem(&text) => Ok(text.into_owned()),
-        Ok(_) => Err(format!("{shown} holds no PEM; it begins with -----BEGIN")),
+        Ok(_) => Err(format!("{shown} contains no PEM data (no -----BEGIN line)")),
         Err(error) if is_pem(&String::from_utf8_lossy(&bytes)) => Err(format!("{shown} {error}")),
-        Err(_) => Err(format!("{shown} holds no PEM; {MAKE_PEM}")),
+        Err(_) => Err(format!("{shown} contains no PEM data; {MAKE_PEM}")),
     }
 }
 
 /// What to do about a file that is no text.
-const MAKE_PEM: &str = "if it is binary, make PEM of it: openssl x509 -inform der -in FILE, of .p12 and .pfx openssl \
-                        pkcs12 -nodes -in FILE";
+const MAKE_PEM: &str = "convert DER with `openssl x509 -inform der -in FILE`, or .p12 and .pfx \
+                        with `openssl pkcs12 -nodes -in FILE`";
 
 fn is_pem(text: &str) -> bool {
     text.contains("-----BEGIN")
@@ -76,8 +78,8 @@ mod tests {
         );
         assert_eq!(read(" ").as_deref(), Ok(""));
         for (given, said) in [
-            ("ca.der", "make PEM of it: openssl x509"),
-            ("ca.der", "ca.der holds no PEM; if it is binary"),
+            ("ca.der", "convert DER with `openssl x509"),
+            ("ca.der", "ca.der contains no PEM data; convert"),
             ("empty", "PEM"),
             ("gone.pem", "cannot read"),
             ("env:VIGILMON_NO_SUCH_VARIABLE", "is not set"),

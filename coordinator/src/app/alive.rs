@@ -28,13 +28,15 @@ pub(super) async fn run(
         loop {
             ticks.tick().await;
             if timeout(TIMEOUT, engine.can_alert()).await != Ok(true) {
-                tracing::error!("alive URL not fetched: engine, store or notifier does not answer");
+                tracing::error!(
+                    "alive URL skipped: the engine, store or notifier is not responding"
+                );
                 continue;
             }
             let answer = client.get(alive.url.expose()).send().await;
             if let Err(error) = answer.and_then(reqwest::Response::error_for_status) {
                 let error = format!("{:#}", anyhow::Error::from(error.without_url()));
-                tracing::warn!(error, "alive URL failed");
+                tracing::warn!(error, "alive URL request failed");
             }
         }
     };

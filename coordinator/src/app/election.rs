@@ -125,7 +125,7 @@ impl Election {
         } = &election;
         process.folder.mark_in_database(url)?;
         process.dispatcher.set_identity(me.identity.clone());
-        tracing::info!(database = %url, address = me.identity.address, "database joined");
+        tracing::info!(database = %url, address = me.identity.address, "joined the database cluster");
         Ok(election)
     }
 
@@ -135,11 +135,13 @@ impl Election {
         match cluster.status {
             Status::Open => {}
             Status::Copying => bail!(
-                "a copy into {url} has not ended; wait for `vigilmon-coordinator copy`, or run it again"
+                "a copy into {url} has not finished; wait for `vigilmon-coordinator copy`, or \
+                 run it again"
             ),
             Status::Moved => bail!(
-                "the data of {url} was copied into a data folder; start on that one, without --store. \
-                 To go on with the database instead, run: UPDATE vigilmon.leader SET status = 'open';"
+                "the data in {url} was copied to a data directory; start with that directory and \
+                 without --store. To keep using the database instead, run: UPDATE \
+                 vigilmon.leader SET status = 'open';"
             ),
         }
         ensure!(
@@ -196,7 +198,8 @@ impl Election {
             Step::TooOld => {
                 self.stop_following().await;
                 let why = format!(
-                    "nobody leads, and this version never will: the database has format {}, it knows {}; upgrade it",
+                    "there is no leader, and this version cannot become the leader: the database \
+                     has data format {}, but this version supports {}; upgrade this coordinator",
                     cluster.lease.format, self.me.format
                 );
                 wait_because(&self.process, &why);
@@ -227,7 +230,8 @@ impl Election {
             tracing::warn!(
                 format,
                 known = self.me.format,
-                "this version does not know the stored format and never leads; upgrade it"
+                "this version does not support the data format and cannot become the leader; \
+                 upgrade it"
             );
         }
         let link = Arc::new(Link::new(self.peers.clone(), leader));
@@ -265,7 +269,7 @@ impl Election {
             |error| format!("{error:#}"),
             |()| DatabaseError::TermOver.to_string(),
         );
-        tracing::warn!(term = lease.term, reason = why, "lead lost");
+        tracing::warn!(term = lease.term, reason = why, "leadership lost");
         self.process.dispatcher.set_waiting(&why, self.since);
         // The fault may be this coordinator's: the others get the first try.
         sleep(LOOK_EVERY).await;
@@ -292,7 +296,7 @@ impl Election {
                 peers: self.peers.clone(),
             };
             term.serve(engine, keys, Arc::new(members)).await?;
-            tracing::info!(term = lease.term, "leading");
+            tracing::info!(term = lease.term, "became the leader");
             loop {
                 sleep(RENEW_EVERY).await;
                 self.announce_leading().await;
@@ -341,8 +345,8 @@ async fn prepare(
         let attempt = async {
             let own = membership.prepare().await?;
             if DataDir::has_stores(process.folder.path()) && !membership.has_state().await? {
-                let text = "it is empty, but the data folder has a store; give the URL that \
-                            `vigilmon-coordinator copy` was given, or another --data";
+                let text = "it is empty, but the data directory contains a store; specify the URL that \
+                     you passed to `vigilmon-coordinator copy`, or a different --data";
                 return Err(DatabaseError::Refused(text.to_owned()));
             }
             membership.offer_keys(keys).await?;
@@ -366,14 +370,14 @@ async fn watch_leader(process: Arc<Process>, link: Arc<Link>) {
         match &reached {
             Ok(()) if was_reached => {}
             Ok(()) => {
-                tracing::info!(leader, "standing by");
+                tracing::info!(leader, "running as standby");
                 process
                     .dispatcher
                     .set_role(Role::Standby(Arc::clone(&link)));
             }
             Err(error) => wait_because(
                 &process,
-                &format!("the leader at {leader} does not serve: {error:#}"),
+                &format!("the leader at {leader} is unavailable: {error:#}"),
             ),
         }
         was_reached = reached.is_ok();

@@ -19,7 +19,10 @@ pub(super) struct Listeners {
 pub(super) fn listen(options: &Options) -> anyhow::Result<Listeners> {
     let bind = |flag: &str, address: SocketAddr| {
         bind(address).with_context(|| {
-            format!("cannot listen on {address}; stop what listens there, or set {flag}")
+            format!(
+                "cannot listen on {address}; stop the process that uses this address, or set \
+                 {flag}"
+            )
         })
     };
     Ok(Listeners {

@@ -69,7 +69,7 @@ impl Process {
         let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
         let public_url = url_for_people(&options, http)?;
         for doubt in public_url::doubts(&public_url).as_slice() {
-            tracing::warn!(%doubt, "links to pages may not work");
+            tracing::warn!(%doubt, "links to the web UI may not work");
         }
         let hosts = Arc::new(Hosts::new(&public_url, Some(http)));
         let counters = Arc::<HttpMetrics>::default();
@@ -225,7 +225,7 @@ impl Process {
         match (&self.http_tls, &options.http_certificate) {
             (Some(shown), Some(_)) => shown.change(options.http_certificate.clone()),
             (None, None) => {}
-            _ => tracing::warn!("pages come to TLS or leave it at the next start only"),
+            _ => tracing::warn!("enabling or disabling HTTPS requires a restart"),
         }
     }
 }

@@ -229,9 +229,10 @@ impl Term {
             }
         };
         tokio::join!(servers, end("streams", &self.streams));
-        process
-            .dispatcher
-            .set_waiting("this coordinator has stopped leading", process.clock.now());
+        process.dispatcher.set_waiting(
+            "this coordinator is no longer the leader",
+            process.clock.now(),
+        );
         end("notifier", &self.notifier).await;
         end("engine", &self.core).await;
         let failed = self.core.has_failed();
@@ -267,6 +268,6 @@ impl Term {
 
 async fn end(part: &str, tasks: &Supervisor) {
     if !tasks.shut_down(STEP_TIMEOUT).await {
-        tracing::warn!(part, "did not end in time");
+        tracing::warn!(part, "component did not stop in time");
     }
 }

@@ -61,14 +61,14 @@ impl Checker {
             },
             Some(Kind::Inbox(_)) if stored == Some(&ChannelKind::Inbox) => ChannelKind::Inbox,
             Some(Kind::Inbox(_)) => {
-                let message = "only the demonstration has an inbox";
-                problems.add("inbox", message, "use `up --demo`");
+                let message = "the inbox is available only in demo mode";
+                problems.add("inbox", message, "run `vigilmon up --demo`");
                 return None;
             }
             Some(post) => self.service(&service_from_wire(post)?, stored, problems)?,
             None => {
-                let remedy = format!("give one of {}", ChannelKind::choices().join(", "));
-                problems.add("kind", "a channel needs a kind", remedy);
+                let remedy = format!("use one of: {}", ChannelKind::choices().join(", "));
+                problems.add("kind", "a channel needs a type", remedy);
                 return None;
             }
         };
@@ -82,10 +82,10 @@ impl Checker {
         problems: &mut Problems,
     ) -> Option<ChannelKind> {
         let Some(service) = Service::named(&given.name) else {
-            let remedy = format!("give one of {}", SERVICES.map(|it| it.name).join(", "));
+            let remedy = format!("use one of: {}", SERVICES.map(|it| it.name).join(", "));
             problems.add(
                 "service.name",
-                format!("`{:.40}` is no service", given.name),
+                format!("unknown service `{:.40}`", given.name),
                 remedy,
             );
             return None;
@@ -121,7 +121,7 @@ impl Checker {
                     let opened = self
                         .key
                         .unseal_text(&sealed.0)
-                        .map_err(|error| problem(&field, error.to_string(), "give the value"));
+                        .map_err(|error| problem(&field, error.to_string(), "specify the value"));
                     settings.set(name, &noted(opened, problems)?);
                 }
                 url if name == URL => settings.set(name, &service::pasted_url(url)),
@@ -294,8 +294,8 @@ fn keep(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, P
     match kept {
         Some(_) if has_moved => Err(problem(
             field,
-            "is not kept for another host",
-            "give the value again",
+            "the stored value cannot be reused when the host changes",
+            "specify the value again",
         )),
         kept => kept.cloned().ok_or_else(|| not_stored(field)),
     }
@@ -303,8 +303,8 @@ fn keep(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, P
 
 /// A `…` that stands for nothing.
 fn not_stored(field: &str) -> Problems {
-    let message = "`…` stands for a value that is not stored";
-    problem(field, message, "give the value")
+    let message = "`…` keeps the stored value, but no value is stored";
+    problem(field, message, "specify the value")
 }
 
 fn problem(field: &str, message: impl Into<String>, remedy: impl Into<String>) -> Problems {

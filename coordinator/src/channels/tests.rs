@@ -41,8 +41,8 @@ fn a_webhook_is_shown_without_what_may_be_a_key() {
 #[test]
 fn urls_that_are_no_webhooks_are_refused_with_the_remedy() {
     for (url, part) in [
-        ("", "is not a URL"),
-        ("hooks.example.com/x", "is not a URL"),
+        ("", "is not a valid URL"),
+        ("hooks.example.com/x", "is not a valid URL"),
         ("ftp://example.com/", "`ftp`"),
         ("file:///etc/passwd", "`file`"),
         ("http://127.0.0.1/x", "a loopback address"),
@@ -91,7 +91,10 @@ fn a_secret_that_is_none_is_refused() {
         "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
     ] {
         let refused = refusal(checker().webhook_secret(Some(bad), [7; 32]));
-        assert!(refused.contains("whsec_ and the base64"), "{refused}");
+        assert!(
+            refused.contains("whsec_ followed by 24 to 64 bytes in base64"),
+            "{refused}"
+        );
         assert!(
             bad.len() < 8 || !refused.contains(bad),
             "no secret in a message"
@@ -108,11 +111,11 @@ fn receivers_are_checked_all_at_once_and_kept_once() {
     assert_eq!(
         refused
             .lines()
-            .filter(|l| l.contains("is not a mail"))
+            .filter(|l| l.contains("is not a valid email"))
             .count(),
         3
     );
-    assert!(refusal(checker().email(&[])).contains("name 1 to 50"));
+    assert!(refusal(checker().email(&[])).contains("specify 1 to 50"));
 }
 
 #[test]
@@ -132,7 +135,7 @@ fn a_refused_url_is_named_by_its_kind() {
         let refused = refusal(checker().url(kind, "nowhere"));
         assert_eq!(
             refused,
-            format!("{kind}.url: is not a URL; write an http:// or https:// URL")
+            format!("{kind}.url: is not a valid URL; use an http:// or https:// URL")
         );
     }
 }
@@ -151,8 +154,8 @@ async fn an_address_that_the_relay_cannot_take_is_refused_with_cause_and_remedy(
         refusal(checker.email(&["käthe@example.com".to_owned()]))
     });
     let refused = asked.await.unwrap();
-    assert!(refused.contains("does not offer SMTPUTF8"), "{refused}");
-    assert!(refused.contains("in ASCII"), "{refused}");
+    assert!(refused.contains("does not support SMTPUTF8"), "{refused}");
+    assert!(refused.contains("an ASCII address"), "{refused}");
 }
 
 #[test]
@@ -163,7 +166,8 @@ fn a_url_without_its_scheme_is_refused_with_what_to_write() {
         "localhost:9000/x",
     ] {
         let refused = refusal(checker().url("webhook", url));
-        let said = "webhook.url: is not a URL; write https:// before it, or http:// without TLS";
+        let said = "webhook.url: is not a valid URL; prefix it with https://, or with http:// if \
+            the server has no TLS";
         assert_eq!(refused, said, "{url}");
     }
 }

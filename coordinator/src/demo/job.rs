@@ -35,7 +35,7 @@ impl DemoJob {
             // Both are on this machine.
             .no_proxy()
             .build()
-            .context("no client for HTTP can be made")?;
+            .context("cannot create an HTTP client")?;
         Ok(Self {
             client,
             site,
@@ -54,7 +54,7 @@ impl DemoJob {
             match stop.run_until_cancelled(self.work(&clock)).await {
                 Some(Ok(())) => {}
                 // Without its URL, which an error of the client names.
-                Some(Err(error)) => tracing::debug!(%error, "a run of the demo job failed"),
+                Some(Err(error)) => tracing::debug!(%error, "demo job run failed"),
                 None => break,
             }
         }
@@ -67,7 +67,7 @@ impl DemoJob {
         let answer = answer.map_err(reqwest::Error::without_url)?;
         ensure!(
             answer.status() == 200,
-            "the site answered {}",
+            "the site returned {}",
             answer.status()
         );
         let text = answer.text().await.map_err(reqwest::Error::without_url)?;
@@ -81,7 +81,7 @@ impl DemoJob {
         let answer = ping.map_err(reqwest::Error::without_url)?;
         ensure!(
             answer.status() == 200,
-            "the ping was answered {}",
+            "the ping URL returned {}",
             answer.status()
         );
         Ok(())

@@ -146,7 +146,7 @@ pub enum CommandError {
         reference: String,
     },
     /// The name is taken.
-    #[error("{} `{name}` exists already", object.as_str())]
+    #[error("{} `{name}` already exists", object.as_str())]
     Exists {
         /// What sort of object.
         object: Object,
@@ -154,7 +154,7 @@ pub enum CommandError {
         name: String,
     },
     /// The object changed since the caller read it.
-    #[error("{} `{reference}` was changed meanwhile; read it again", object.as_str())]
+    #[error("{} `{reference}` was modified concurrently; reload it and try again", object.as_str())]
     Conflict {
         /// What sort of object.
         object: Object,
@@ -170,7 +170,7 @@ pub enum CommandError {
         hint: String,
     },
     /// The engine is stopping or its store fails.
-    #[error("the coordinator cannot do this now: {0}")]
+    #[error("the coordinator is unavailable: {0}")]
     Unavailable(String),
 }
 

@@ -289,7 +289,7 @@ impl Directory {
             ([only], _) | ([], [only]) => return Ok(only),
             ([], []) => {}
             ([], several) | (several, _) => {
-                return Err(ambiguous_agent(several, "are called", reference));
+                return Err(ambiguous_agent(several, "are named", reference));
             }
         }
         let begin = reference.to_ascii_lowercase();
@@ -306,7 +306,7 @@ impl Directory {
             }),
             several => Err(ambiguous_agent(
                 several,
-                "have ids that begin with",
+                "have IDs that start with",
                 reference,
             )),
         }
@@ -355,7 +355,7 @@ impl Directory {
         Err(match lacking {
             None => Reason::new(
                 ReasonCode::RegionLost,
-                "no agent of this region is connected",
+                "no agent is connected in this region",
             ),
             Some(word) => Reason::new(ReasonCode::AgentCapability, monitor::lacking(word)),
         })
@@ -524,7 +524,7 @@ fn ambiguous_agent(several: &[&AgentView], share: &str, reference: &str) -> Comm
             several.len(),
             shown.join(", ")
         ),
-        hint: "give the id of the one that you mean".to_owned(),
+        hint: "specify the agent by its ID".to_owned(),
     }
 }
 

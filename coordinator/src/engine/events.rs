@@ -159,7 +159,7 @@ impl Underway {
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
     /// What came behind the cursor was dropped since.
-    #[error("events behind this cursor are no longer kept")]
+    #[error("the events after this cursor are no longer retained")]
     TooOld {
         /// From here on all are.
         oldest: PendingId,
@@ -171,7 +171,7 @@ pub enum WatchError {
         newest: PendingId,
     },
     /// There are as many watchers as may be.
-    #[error("{WATCHERS_MAX} watchers are connected, more are not served")]
+    #[error("the limit of {WATCHERS_MAX} event streams has been reached")]
     TooMany,
     /// A store failed.
     #[error(transparent)]

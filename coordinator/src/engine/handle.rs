@@ -286,7 +286,7 @@ impl Handle {
         let incident = self.incident(id)?;
         if !incident.is_open() {
             return Err(CommandError::Refused {
-                message: format!("incident {id} is resolved already"),
+                message: format!("incident {id} is already resolved"),
                 hint: String::new(),
             });
         }

@@ -205,7 +205,7 @@ impl Owner {
         let Some(by_millis) = by_millis else {
             return now;
         };
-        tracing::warn!(by_millis, "the wall clock was set");
+        tracing::warn!(by_millis, "system clock changed");
         self.marked_at = Time::EPOCH;
         self.started = self.started.moved(by_millis);
         self.timers.clear();

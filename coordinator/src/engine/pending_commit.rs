@@ -105,7 +105,7 @@ impl PendingCommit {
             event = warning.about.event_type(),
             reason = %warning.reason.code,
             messages = rows.len(),
-            "people warned"
+            "warning notifications queued"
         );
         let body = Body::of_warning(warning, &routing.public_url);
         self.changes.push(events::change(body));
@@ -264,7 +264,7 @@ fn refused(monitor: MonitorId, name: &Name, refusal: &Refusal) -> CommandError {
         Refusal::StillSilent => "heartbeat",
     };
     CommandError::Refused {
-        message: format!("the incident of `{name}` cannot be resolved: {refusal}"),
+        message: format!("the incident for `{name}` cannot be resolved: {refusal}"),
         hint: format!("acknowledge it (`incident ack`), pause the {watched}, or add --force"),
     }
 }
@@ -296,12 +296,14 @@ fn log_step(row: &Row) {
     let (channel, key, purpose) = (&row.channel, &row.key, row.purpose);
     match &row.state {
         RowState::Suppressed(reason) => {
-            tracing::info!(%channel, key, ?purpose, reason, "step not sent");
+            tracing::info!(%channel, key, ?purpose, reason, "escalation step or reminder suppressed");
         }
         _ if row.is_waiting() => {
             let to = row.next_at.to_rfc3339();
-            tracing::info!(%channel, key, ?purpose, to, "step put off");
+            tracing::info!(%channel, key, ?purpose, to, "escalation step or reminder postponed");
         }
-        _ => tracing::info!(%channel, key, ?purpose, "step sent on its way"),
+        _ => {
+            tracing::info!(%channel, key, ?purpose, "escalation step or reminder queued for delivery")
+        }
     }
 }

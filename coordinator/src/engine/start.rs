@@ -346,10 +346,7 @@ async fn replay(
     if count > 0 {
         // All have committed what followed, before one of them moves the mark.
         views(senders, &context.directory, Some(&[])).await?;
-        tracing::info!(
-            results = count,
-            "results from before the start applied again"
-        );
+        tracing::info!(results = count, "stored results replayed");
     }
     Ok(())
 }

@@ -119,7 +119,7 @@ impl Peers {
         let mut probe = Request::default();
         self.proof.wrap(&mut probe, Kind::Probe);
         let answer = connection.sender.clone().send_request(probe).await?;
-        envelope::leads(&answer, who).context("another coordinator answers at its address")
+        envelope::leads(&answer, who).context("a different coordinator responded at this address")
     }
 }
 
@@ -127,7 +127,7 @@ async fn in_time<T>(probe: impl Future<Output = anyhow::Result<T>>) -> anyhow::R
     timeout(PROBE_TIMEOUT, Box::pin(probe))
         .await
         .ok()
-        .context("no answer in time")?
+        .context("the request timed out")?
 }
 
 /// Each request under way holds a reference to it.
@@ -273,7 +273,7 @@ impl hyper::body::Body for Answer {
         Poll::Ready(match ready!(Pin::new(&mut self.body).poll_frame(context)) {
             Some(Err(error)) if self.kind == Kind::Grpc => {
                 let mut trailers = HeaderMap::new();
-                let added = tonic::Status::unavailable("the leading coordinator was lost")
+                let added = tonic::Status::unavailable("the connection to the leader was lost")
                     .add_header(&mut trailers);
                 Some(added.map(|()| Frame::trailers(trailers)).map_err(|_| error))
             }

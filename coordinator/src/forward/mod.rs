@@ -134,7 +134,7 @@ impl Dispatcher {
         match (proof.open(&mut request), self.role()) {
             (Err(envelope::Forged), _) => (
                 StatusCode::FORBIDDEN,
-                "only coordinators forward requests\n",
+                "only coordinators can forward requests\n",
             )
                 .into_response(),
             (Ok(Some(Kind::Probe)), role) => {
@@ -258,7 +258,7 @@ impl Dispatcher {
 
     fn unavailable(&self, kind: Kind) -> Response {
         self.0.counters.without_leader.inc();
-        let text = "no leading coordinator answers; try again in some seconds";
+        let text = "no leader is available; try again in a few seconds";
         match kind {
             Kind::Grpc => tonic::Status::unavailable(text).into_http(),
             Kind::Http(_) | Kind::Probe => {

@@ -78,7 +78,7 @@ impl AgentSessions {
 impl Service {
     fn token(&self, metadata: &MetadataMap) -> Result<AgentTokenRecord, Status> {
         let header = metadata.get("authorization").ok_or_else(|| {
-            error::unauthenticated("this call needs `authorization: Bearer vta_…`")
+            error::unauthenticated("this call requires `authorization: Bearer vta_…`")
         })?;
         header
             .to_str()
@@ -88,8 +88,8 @@ impl Service {
             .and_then(|(_, token)| self.engine.agent_token(token.trim()))
             .ok_or_else(|| {
                 error::unauthenticated(
-                    "this agent token is unknown, expired or revoked; \
-                     make one with `vigilmon agent token add`",
+                    "this agent token is unknown, expired or revoked; create a new one with \
+                     `vigilmon agent token add`",
                 )
             })
     }
@@ -149,7 +149,7 @@ async fn first<T>(inbound: &mut Streaming<T>, what: &str) -> Result<T, Status> {
         )),
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
-            "{what} did not come within {} s",
+            "{what} was not received within {}s",
             FIRST_MESSAGE_WAIT.as_secs()
         ))),
     }

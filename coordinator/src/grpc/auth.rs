@@ -36,31 +36,31 @@ impl Caller {
 
     /// Who called, if they may change monitors, channels, routes and incidents.
     pub(super) fn editor<T>(request: &tonic::Request<T>) -> Result<Self, Status> {
-        Self::with(request, &[Role::Admin, Role::Editor], "change anything")
+        Self::with(request, &[Role::Admin, Role::Editor], "make changes")
     }
 
     /// Who called, if they may see where jobs ping: who knows that can say that all is well.
     pub(super) fn pinger<T>(request: &tonic::Request<T>) -> Result<Self, Status> {
-        let what = "see ping URLs or the key in them";
+        let what = "view ping URLs or the ping key";
         Self::with(request, &[Role::Admin, Role::Editor], what)
     }
 
     /// Who called, if they may say who else may come: agents, and holders of tokens.
     pub(super) fn admin<T>(request: &tonic::Request<T>) -> Result<Self, Status> {
-        Self::with(request, &[Role::Admin], "administer")
+        Self::with(request, &[Role::Admin], "perform administrative operations")
     }
 
     fn with<T>(request: &tonic::Request<T>, roles: &[Role], what: &str) -> Result<Self, Status> {
         let caller = request.extensions().get::<Self>();
-        let caller = caller.ok_or_else(|| error::unauthenticated("this call needs a token"))?;
+        let caller = caller.ok_or_else(|| error::unauthenticated("this call requires a token"))?;
         if roles.contains(&caller.token.role) {
             return Ok(caller.clone());
         }
         let role = caller.token.role.as_str();
         let wanted: Vec<&str> = roles.iter().map(|role| role.as_str()).collect();
         Err(error::denied(
-            format!("a token of role {role} may not {what}"),
-            &format!("use a token of role {}", wanted.join(" or ")),
+            format!("permission denied: the {role} role cannot {what}"),
+            &format!("use a token with the {} role", wanted.join(" or ")),
         ))
     }
 
@@ -95,7 +95,7 @@ impl Caller {
         }
         Err(error::denied(
             format!("this token is for project `{own}`"),
-            "name that project, or none",
+            "specify that project, or omit the project",
         ))
     }
 }
@@ -161,7 +161,7 @@ fn caller<B>(engine: &Handle, request: &Request<B>) -> Result<Caller, Box<Status
     let header = request
         .headers()
         .get(header::AUTHORIZATION)
-        .ok_or_else(|| refused("this call needs `authorization: Bearer vtk_…`"))?;
+        .ok_or_else(|| refused("this call requires `authorization: Bearer vtk_…`"))?;
     let token = header
         .to_str()
         .ok()

@@ -223,10 +223,13 @@ impl Wanted {
                 "service" => wanted.kind = true,
                 kind if ChannelKind::choices().contains(&kind) => wanted.kind = true,
                 _ => {
-                    let remedy = format!("name, {}, fallback", ChannelKind::choices().join(", "));
+                    let remedy = format!(
+                        "use name, {} or fallback",
+                        ChannelKind::choices().join(", ")
+                    );
                     return Err(error::invalid_field(
                         "update_mask",
-                        "names no field",
+                        "contains an unknown field",
                         &remedy,
                     ));
                 }

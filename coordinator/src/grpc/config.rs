@@ -10,6 +10,7 @@ use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::{self, heartbeat_to_wire};
@@ -320,7 +321,10 @@ fn problems_to_wire(problems: &Problems) -> Vec<v1::ConfigProblem> {
         .collect();
     if all.len() > PROBLEMS_MAX {
         wire.push(v1::ConfigProblem {
-            message: format!("{} more are not listed", all.len() - PROBLEMS_MAX),
+            message: format!(
+                "{} not shown",
+                counted(all.len() - PROBLEMS_MAX, "more problem")
+            ),
             ..v1::ConfigProblem::default()
         });
     }

@@ -128,7 +128,7 @@ pub(super) fn not_found_but(object: Object, reference: &str, hint: &str) -> Stat
 /// No monitor and no heartbeat is called so; all of them are named.
 pub(super) fn not_watched(references: &[&str]) -> Status {
     let named: Vec<String> = references.iter().map(|one| format!("`{one}`")).collect();
-    let message = format!("no monitor or heartbeat is called {}", named.join(" or "));
+    let message = format!("no monitor or heartbeat is named {}", named.join(" or "));
     let first = references.first().copied().unwrap_or_default();
     about(
         Code::NotFound,
@@ -159,7 +159,7 @@ pub(super) fn out_of_range(text: &str, oldest: &str) -> Status {
         ("oldest".to_owned(), oldest.to_owned()),
         (
             "hint".to_owned(),
-            format!("go on from {oldest}; what came before is lost"),
+            format!("resume from cursor {oldest}; earlier events are no longer available"),
         ),
     ]);
     let details = ErrorDetails::with_error_info("CURSOR", DOMAIN, metadata);

@@ -46,7 +46,7 @@ impl EventService for Api {
                 Some(cursor) => Some(cursor),
                 None => {
                     let oldest = self.oldest().await?;
-                    let said = "is no cursor of this coordinator's events";
+                    let said = "the cursor is not valid for this coordinator's events";
                     return Err(error::out_of_range(said, &write(oldest, epoch)));
                 }
             },

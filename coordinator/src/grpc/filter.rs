@@ -22,8 +22,8 @@ impl Filter {
         // 0 is no status of any of them.
         let is_one = |status: &i32| *status != 0 && S::try_from(*status).is_ok();
         if let Some(place) = statuses.iter().position(|status| !is_one(status)) {
-            let message = format!("{} is no status", statuses[place]);
-            let remedy = "leave it out to get those of every status";
+            let message = format!("{} is not a valid status", statuses[place]);
+            let remedy = "omit the filter to include every status";
             return Err(error::invalid_field(
                 &format!("statuses[{place}]"),
                 &message,

@@ -175,8 +175,9 @@ impl FleetService for Api {
 
 /// A region that is to be.
 fn region_id(field: &str, text: &str) -> Result<Region, Status> {
-    Region::parse(text)
-        .map_err(|error| error::invalid_field(field, "cannot be a region", &error.to_string()))
+    Region::parse(text).map_err(|error| {
+        error::invalid_field(field, "is not a valid region name", &error.to_string())
+    })
 }
 
 /// A region that is.
@@ -189,7 +190,11 @@ fn display_name(text: &str) -> Result<Option<String>, Status> {
         return Ok(None);
     }
     name::display_name(text).map(Some).map_err(|error| {
-        error::invalid_field("display_name", "cannot be a name", &error.to_string())
+        error::invalid_field(
+            "display_name",
+            "is not a valid display name",
+            &error.to_string(),
+        )
     })
 }
 

@@ -160,8 +160,8 @@ impl HeartbeatService for Api {
         let request = request.into_inner();
         let project = caller.project(&request.project)?;
         let overlap = request.overlap.as_ref().map(|wire| {
-            let bounds = "give 0 up to 30 days, or nothing for one day";
-            span(wire).ok_or_else(|| error::invalid_field("overlap", "is out of bounds", bounds))
+            let bounds = "use 0s to 30 days, or omit it for the default of 1 day";
+            span(wire).ok_or_else(|| error::invalid_field("overlap", "is out of range", bounds))
         });
         let (text, token) = token::for_pings(&self.key);
         let saved = self
@@ -208,7 +208,7 @@ impl HeartbeatService for Api {
         let body = self.engine.ping_body(heartbeat.id, request.number).await;
         let data = body.map_err(error::status)?.ok_or_else(|| {
             let reference = format!("{} of {}", request.number, request.r#ref);
-            let hint = "what came with a heartbeat's last 10 pings is kept";
+            let hint = "only the bodies of a heartbeat's last 10 pings are retained";
             error::not_found_but(Object::PingBody, &reference, hint)
         })?;
         Ok(Response::new(v1::PingBody { data }))
@@ -293,7 +293,7 @@ impl Api {
     fn no_heartbeat(&self, error: CommandError, reference: &str) -> Status {
         let is_absent = matches!(error, CommandError::NotFound { .. });
         if is_absent && self.engine.monitor(reference).is_ok() {
-            let hint = "this is a monitor that probes: use `vigilmon monitor`";
+            let hint = "this is a monitor: use `vigilmon monitor`";
             return error::not_found_but(Object::Heartbeat, reference, hint);
         }
         error::status(error)

@@ -146,7 +146,7 @@ impl Api {
         }
         let begin = text.to_ascii_lowercase();
         if begin.len() < PREFIX_MIN {
-            let hint = format!("give {PREFIX_MIN} or more characters of its id");
+            let hint = format!("specify at least {PREFIX_MIN} characters of the incident ID");
             return Err(error::not_found_but(Object::Incident, text, &hint));
         }
         let found = self.engine.incidents_beginning(&begin).await;
@@ -154,8 +154,8 @@ impl Api {
             [] => Err(error::not_found(Object::Incident, text)),
             [only] => Ok(only),
             _ => Err(error::status(CommandError::Refused {
-                message: format!("more than one incident begins with `{begin}`"),
-                hint: "give more of its id".to_owned(),
+                message: format!("more than one incident ID starts with `{begin}`"),
+                hint: "specify more characters of the ID".to_owned(),
             })),
         }
     }

@@ -20,7 +20,11 @@ pub(super) fn size(asked: i32) -> Result<usize, Status> {
     match usize::try_from(asked) {
         Ok(0) => Ok(SIZE_DEFAULT),
         Ok(size) => Ok(size.min(SIZE_MAX)),
-        Err(_) => Err(error::invalid_field("page_size", "is below zero", "")),
+        Err(_) => Err(error::invalid_field(
+            "page_size",
+            "must not be negative",
+            "",
+        )),
     }
 }
 
@@ -35,10 +39,10 @@ pub(super) fn token<T>(
     let known = Some(text)
         .filter(|text| text.len() <= TOKEN_MAX)
         .and_then(read);
-    let remedy = "give the one of the page before, or none for the first page";
+    let remedy = "use the token returned with the previous page, or omit it for the first page";
     known
         .map(Some)
-        .ok_or_else(|| error::invalid_field("page_token", "is not a page token", remedy))
+        .ok_or_else(|| error::invalid_field("page_token", "is not a valid page token", remedy))
 }
 
 /// A page of messages and the place in front of which the next one begins: at `size` items, or

@@ -169,7 +169,7 @@ fn region(text: &str) -> Result<Option<Region>, Status> {
         return Ok(None);
     }
     let refused = |error: vigilmon_common::name::InvalidName| {
-        error::invalid_field("region", "is no region", &error.to_string())
+        error::invalid_field("region", "is not a valid region name", &error.to_string())
     };
     Region::parse(text).map(Some).map_err(refused)
 }

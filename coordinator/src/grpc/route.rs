@@ -175,10 +175,11 @@ fn masked(mut stored: v1::Route, given: v1::Route, paths: &[String]) -> Result<v
             "remind" => stored.remind = given.remind,
             "then" => stored.then.clone_from(&given.then),
             _ => {
-                let remedy = "name, severities, labels, monitors, events, scopes, to, then, remind";
+                let remedy =
+                    "use name, severities, labels, monitors, events, scopes, to, then or remind";
                 return Err(error::invalid_field(
                     "update_mask",
-                    "names no field",
+                    "contains an unknown field",
                     remedy,
                 ));
             }

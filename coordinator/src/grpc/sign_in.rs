@@ -28,7 +28,7 @@ impl SignInService for Api {
         };
         let now = self.engine.clock().now();
         let secret = self.web_sessions.link(Permissions::of(token, role), now);
-        tracing::info!(token = %token.id, role = role.as_str(), "sign-in link made");
+        tracing::info!(token = %token.id, role = role.as_str(), "sign-in link created");
         Ok(Response::new(v1::CreateSignInLinkResponse {
             url: web_sessions::link_url(&self.public_url, &secret),
             expire_time: Some(timestamp(now + LINK_FOR)),

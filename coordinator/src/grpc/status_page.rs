@@ -123,8 +123,8 @@ impl StatusPageService for Api {
         caller.project(&request.project)?;
         let post = request.post.ok_or_else(|| error::absent("post"))?;
         let status = post_status(post.status).ok_or_else(|| {
-            let remedy = "give investigating, identified, monitoring or resolved";
-            error::invalid_field("status", "does not say how far the matter is", remedy)
+            let remedy = "use investigating, identified, monitoring or resolved";
+            error::invalid_field("status", "is missing or invalid", remedy)
         })?;
         let made = self
             .engine
@@ -180,10 +180,10 @@ fn masked(
             "language" => stored.language = given.language,
             "host" => stored.host.clone_from(&given.host),
             _ => {
-                let remedy = "name, title, monitors, logo, accent, language, host";
+                let remedy = "use name, title, monitors, logo, accent, language or host";
                 return Err(error::invalid_field(
                     "update_mask",
-                    "names no field",
+                    "contains an unknown field",
                     remedy,
                 ));
             }

@@ -68,18 +68,22 @@ impl TokenService for Api {
 pub(super) fn label(text: &str) -> Result<String, Status> {
     let label = text.trim();
     if label.chars().count() > LABEL_MAX || label.chars().any(char::is_control) {
-        let remedy = format!("use at most {LABEL_MAX} characters in one line");
-        return Err(error::invalid_field("label", "cannot be a label", &remedy));
+        let remedy = format!("use at most {LABEL_MAX} characters on one line");
+        return Err(error::invalid_field(
+            "label",
+            "is not a valid label",
+            &remedy,
+        ));
     }
     Ok(label.to_owned())
 }
 
 /// A life as tokens of both kinds may have it.
 pub(super) fn ttl(wire: &prost_types::Duration) -> Result<Duration, Status> {
-    let bounds = "give 1 s up to 10 years, or none";
+    let bounds = "use 1s to 10 years, or omit it";
     span(wire)
         .filter(|ttl| (TTL_MIN..=TTL_MAX).contains(ttl))
-        .ok_or_else(|| error::invalid_field("ttl", "is out of bounds", bounds))
+        .ok_or_else(|| error::invalid_field("ttl", "is out of range", bounds))
 }
 
 fn role(wire: v1::Role) -> Result<Role, Status> {
@@ -88,7 +92,7 @@ fn role(wire: v1::Role) -> Result<Role, Status> {
         v1::Role::Editor => Ok(Role::Editor),
         v1::Role::Viewer => Ok(Role::Viewer),
         v1::Role::Unspecified => {
-            let remedy = "give admin, editor or viewer";
+            let remedy = "use admin, editor or viewer";
             Err(error::invalid_field("role", "must be set", remedy))
         }
     }

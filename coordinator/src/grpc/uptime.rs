@@ -55,13 +55,13 @@ impl Api {
         let from = since.map_or(to - default, time);
         let mut problems = Problems::none();
         if from >= now {
-            let remedy = "give a time that is over, or how long ago it was";
+            let remedy = "specify a time in the past, or a duration";
             problems.add("since", format!("{from} is in the future"), remedy);
         } else if from >= to {
-            let remedy = "give an earlier begin, or a later end";
+            let remedy = "specify an earlier start or a later end";
             problems.add(
                 "since",
-                format!("{from} is not before the end, {to}"),
+                format!("{from} is not before the end time {to}"),
                 remedy,
             );
         }

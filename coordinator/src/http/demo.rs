@@ -142,7 +142,7 @@ async fn mend_site(
 
 fn deed(headers: &HeaderMap, what: impl FnOnce()) -> Response {
     if !headers.contains_key(DEED_HEADER) {
-        let text = format!("send the header {DEED_HEADER}: 1\n");
+        let text = format!("missing required header `{DEED_HEADER}: 1`\n");
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     what();
@@ -234,7 +234,7 @@ async fn state(State(demo): State<Demo>) -> Response {
         Some(shown) => axum::Json(shown).into_response(),
         None => (
             StatusCode::SERVICE_UNAVAILABLE,
-            "the coordinator is stopping\n",
+            "the coordinator is shutting down\n",
         )
             .into_response(),
     }
@@ -242,7 +242,7 @@ async fn state(State(demo): State<Demo>) -> Response {
 
 async fn events(State(demo): State<Demo>) -> Response {
     let Ok(place) = Arc::clone(&demo.places).try_acquire_owned() else {
-        let text = "too many of these pages are open\n";
+        let text = "too many demo pages are open\n";
         return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     };
     let open = Open {

@@ -184,7 +184,7 @@ pub fn metrics_router(site: Site) -> Router {
 async fn bound_time(request: Request, next: Next) -> Response {
     match tokio::time::timeout(PATIENCE, next.run(request)).await {
         Ok(response) => response,
-        Err(_) => (StatusCode::GATEWAY_TIMEOUT, "this took too long\n").into_response(),
+        Err(_) => (StatusCode::GATEWAY_TIMEOUT, "request timed out\n").into_response(),
     }
 }
 
@@ -193,8 +193,8 @@ async fn check_host(State(site): State<Site>, request: Request, next: Next) -> R
     if is_known || named_host(&request).is_some_and(|host| site.hosts.allow(host)) {
         return next.run(request).await;
     }
-    let text = "this host name is not one of the coordinator's; set --public-url to the address \
-                by which people reach it\n";
+    let text = "unknown hostname; set --public-url to the URL that users open to reach \
+                the coordinator\n";
     (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }
 
@@ -237,7 +237,7 @@ async fn metrics(State(site): State<Site>, headers: HeaderMap) -> Response {
     let token = headers.get(AUTHORIZATION).and_then(|h| h.to_str().ok());
     let token = token.and_then(|h| h.strip_prefix("Bearer "));
     if token.and_then(|t| site.engine.api_token(t)).is_none() {
-        let text = "metrics need an API token: send `Authorization: Bearer vtk_…`\n";
+        let text = "metrics require an API token: send `Authorization: Bearer vtk_…`\n";
         return (StatusCode::UNAUTHORIZED, text).into_response();
     }
     metrics_text(State(site)).await

@@ -55,11 +55,10 @@ const MADE_GRACE: Duration = Duration::from_secs(3600);
 
 const METHODS: &str = "GET, HEAD, POST, PUT";
 const BAD_SIGNAL: &str =
-    "the last part of a ping URL is start, fail, log or an exit code, 0 to 255";
-const BAD_SLUG: &str =
-    "a new slug is of lower-case letters, digits and single dashes, up to 100 of them";
-const TOO_SLOW: &str = "this took too long; try again";
-const NO_SLUG: &str = "no heartbeat has this slug; ?create=1 makes one";
+    "invalid ping URL suffix; use start, fail, log or an exit code from 0 to 255";
+const BAD_SLUG: &str = "invalid slug; use up to 100 lowercase letters, digits and single hyphens";
+const TOO_SLOW: &str = "request timed out; try again";
+const NO_SLUG: &str = "unknown heartbeat slug; add ?create=1 to create the heartbeat";
 
 /// Takes pings; cheap to clone.
 #[derive(Clone)]
@@ -361,7 +360,7 @@ fn response(head: &Parts, result: Result<Counted, No>, whole: bool) -> Response<
         Err(No::Unknown) => (StatusCode::NOT_FOUND, text(b"not found")),
         Err(No::Method(methods)) => {
             allow = Some(HeaderValue::from_static(methods));
-            let text = format!("a ping here comes by {methods}");
+            let text = format!("method not allowed; use {methods}");
             (StatusCode::METHOD_NOT_ALLOWED, text.into())
         }
         Err(No::Refused(status, text)) => (status, text.into_owned().into()),

@@ -132,7 +132,10 @@ where
         let is_full = limit.is_reached();
         if is_full && !was_full {
             server.counters.full.inc();
-            tracing::warn!(connections = server.places, "every place is taken");
+            tracing::warn!(
+                connections = server.places,
+                "reached the HTTP connection limit"
+            );
         }
         was_full = is_full;
         let next = limit.accept(&mut listener);
@@ -157,7 +160,7 @@ where
                 if is_late(&*error) {
                     counters.late.inc();
                 }
-                tracing::debug!(%peer, error, "a connection ended badly");
+                tracing::debug!(%peer, error, "connection closed with an error");
             }
             counters.connections.dec();
             drop(permit);

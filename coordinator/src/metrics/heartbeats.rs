@@ -61,12 +61,12 @@ impl Heartbeats {
         registry.register("heartbeats", "Heartbeats by status", self.by_status.clone());
         registry.register(
             "heartbeat_pings",
-            "Pings by what became of them",
+            "Heartbeat pings received, by result",
             self.pings.by_result.clone(),
         );
         registry.register(
             "heartbeat_bodies_dropped",
-            "Bodies of pings dropped early because all of them together were too large",
+            "Ping bodies dropped early because the total size limit was reached",
             self.bodies_dropped.clone(),
         );
     }

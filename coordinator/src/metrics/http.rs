@@ -52,22 +52,22 @@ impl HttpMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register(
             "requests_without_leader",
-            "Requests that no leader answered",
+            "Requests that failed because no leader was available",
             self.without_leader.clone(),
         );
         registry.register(
             "http_connections",
-            "Connections at the HTTP door",
+            "Open connections to the HTTP server",
             self.connections.clone(),
         );
         registry.register(
             "http_full",
-            "How often every place of the HTTP door was taken",
+            "Times the HTTP server reached its connection limit",
             self.full.clone(),
         );
         registry.register(
             "http_cut_off",
-            "Connections and bodies that the HTTP door ended because nothing came or went in time",
+            "HTTP connections and request bodies that timed out, by reason",
             self.by_reason.clone(),
         );
     }

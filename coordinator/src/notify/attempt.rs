@@ -79,11 +79,13 @@ impl Senders {
         let poster = &self.poster;
         let row = &attempt.rows[0];
         if attempt.rows.len() > 1 && !channel.kind.takes_digests() {
-            return Err(Failure::transient("the channel changed its kind meanwhile"));
+            return Err(Failure::transient(
+                "the channel type changed before the digest was sent",
+            ));
         }
         let to_one = row.recipients.only.is_some();
         if to_one && !matches!(channel.kind, ChannelKind::Email { .. }) {
-            let why = "the channel sends no mail any more".to_owned();
+            let why = "the channel is no longer an email channel".to_owned();
             return Ok(Attempted::withheld(why));
         }
         Ok(match &channel.kind {
@@ -97,7 +99,7 @@ impl Senders {
                 let (url, secret) = (self.unseal(url)?, self.unseal(secret)?);
                 let Some(body) = self.webhook_body(template.as_ref(), attempt)? else {
                     return Ok(Attempted::skipped(
-                        "its template gives nothing for this event".to_owned(),
+                        "the template output is empty for this event".to_owned(),
                     ));
                 };
                 let headers = headers
@@ -123,7 +125,8 @@ impl Senders {
             ChannelKind::Email { to } => match &self.mailer {
                 Some(mailer) => mailer.send(to, attempt.rows, &self.message(attempt)?).await,
                 None => {
-                    let text = "no mail relay is set; start with VIGILMON_SMTP_URL";
+                    let text = "no SMTP server is configured; set VIGILMON_SMTP_URL and restart \
+                        the coordinator";
                     return Err(Failure::transient(text));
                 }
             },
@@ -140,7 +143,7 @@ impl Senders {
                     subject: message.title.clone(),
                     text: message.to_text(),
                 });
-                Attempted::delivered("taken by the inbox")
+                Attempted::delivered("delivered to the demo inbox")
             }
         })
     }
@@ -160,7 +163,7 @@ impl Senders {
         rendered.map_err(|error| {
             Failure::new(
                 FailureKind::Rejected,
-                format!("its template fails: {error}"),
+                format!("cannot render the template: {error}"),
             )
         })
     }
@@ -188,7 +191,9 @@ impl Senders {
     /// A secret that cannot be opened waits for the operator to bring the right key.
     fn unseal(&self, sealed: &Sealed) -> Result<Zeroizing<String>, Failure> {
         let opened = self.key.unseal_text(&sealed.0);
-        opened.map_err(|error| Failure::transient(format!("its secret cannot be opened: {error}")))
+        opened.map_err(|error| {
+            Failure::transient(format!("cannot decrypt the channel's secret: {error}"))
+        })
     }
 }
 
@@ -199,7 +204,11 @@ fn readable_bodies(rows: &[Row]) -> Result<Vec<Body>, Failure> {
         match body(row) {
             Ok(body) => bodies.push(body),
             Err(failure) => {
-                tracing::error!(key = row.key, error = failure.text, "left out of a summary");
+                tracing::error!(
+                    key = row.key,
+                    error = failure.text,
+                    "notification omitted from digest"
+                );
                 failed = Some(failure);
             }
         }
@@ -212,7 +221,7 @@ fn readable_bodies(rows: &[Row]) -> Result<Vec<Body>, Failure> {
 
 fn body(row: &Row) -> Result<Body, Failure> {
     Body::from_json(&row.body).map_err(|error| {
-        let text = format!("its body cannot be read: {error}");
+        let text = format!("cannot read the stored notification: {error}");
         Failure::new(FailureKind::Permanent, text)
     })
 }

@@ -73,8 +73,8 @@ impl Mailer {
         };
         if receivers.is_empty() {
             return Attempted::withheld(match &row.recipients.only {
-                Some(only) => format!("{only} is no receiver of this channel any more"),
-                None => "each receiver refused it, or gets it by a delivery of its own".to_owned(),
+                Some(only) => format!("{only} is no longer a recipient of this channel"),
+                None => "every recipient was rejected or has a separate delivery".to_owned(),
             });
         }
         let mut session = match self.sessions.open().await {
@@ -104,7 +104,7 @@ impl Mailer {
         let addresses: Vec<Address> = to.iter().map(|one| one.address.clone()).collect();
         let mut all = addresses.iter().chain([&self.from.email]);
         if all.any(address::needs_utf8) && !session.takes_utf8() {
-            let text = "the relay does not offer SMTPUTF8, which this address needs";
+            let text = "this address requires SMTPUTF8, which the SMTP server does not support";
             let failure = Failure::new(FailureKind::Permanent, text);
             let refused = (0..to.len()).map(|place| (place, failure.clone()));
             return Ok(Answers {
@@ -187,14 +187,14 @@ impl Outcome {
             }
         }
         if reached > 0 && self.refusals.is_empty() {
-            return Attempted::delivered(format!("taken by the relay: {}", self.said));
+            return Attempted::delivered(format!("accepted by the SMTP server: {}", self.said));
         }
         let told = Refusal::told(&self.refusals);
         let detail = match reached {
             0 => told,
             _ => {
                 let all = reached + self.refusals.len();
-                format!("taken for {reached} of {all}; refused for {told}")
+                format!("accepted for {reached} of {all} recipients; rejected for {told}")
             }
         };
         Attempted {
@@ -213,7 +213,7 @@ fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, St
     for text in to {
         let address: Address = text
             .parse()
-            .map_err(|_| format!("`{text}` is not a mail address"))?;
+            .map_err(|_| format!("`{text}` is not a valid email address"))?;
         let identity = address::identity(&address);
         let is_meant = match &recipients.only {
             Some(only) => *only == identity,

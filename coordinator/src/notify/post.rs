@@ -63,7 +63,10 @@ impl Poster {
             let mut settings = settings.clone();
             settings.set(name, &value);
             (met, _) = self.send_once(service, &settings, outgoing, now).await;
-            met.detail = format!("{}; the {name} has moved: change it to {value}", met.detail);
+            met.detail = format!(
+                "{}; the {name} has moved: set `{name}` to {value}",
+                met.detail
+            );
         }
         if let (Answer::Delivered, Some(caveat)) = (&met.answer, service.caveat) {
             met.detail = format!("{}; {caveat}", met.detail);
@@ -78,7 +81,8 @@ impl Poster {
         outgoing: &Outgoing,
         now: Time,
     ) -> (Attempted, Option<(&'static str, String)>) {
-        let mut met = Attempted::skipped(format!("{} takes no such event", service.title));
+        let mut met =
+            Attempted::skipped(format!("this event type is not sent to {}", service.title));
         let mut moved = None;
         let requests = (service.requests)(settings, outgoing);
         for (taken, request) in requests.into_iter().enumerate() {
@@ -93,7 +97,7 @@ impl Poster {
             if taken > 0
                 && let Answer::Failed(failure) = &mut met.answer
             {
-                failure.text += "; the test alert is still open: resolve it by hand";
+                failure.text += "; the test alert is still open: resolve it manually";
                 met.detail.clone_from(&failure.text);
             }
             if met.answer != Answer::Delivered {
@@ -134,7 +138,7 @@ impl Poster {
         body: String,
     ) -> Result<Response, Failure> {
         let url = Url::parse(url)
-            .map_err(|_| Failure::new(FailureKind::Permanent, "its URL cannot be read"))?;
+            .map_err(|_| Failure::new(FailureKind::Permanent, "the channel's URL is invalid"))?;
         self.check_literal(&url)
             .map_err(|denied| denied_failure(&denied))?;
         let request = self
@@ -189,19 +193,22 @@ fn failure_of(error: &reqwest::Error) -> Failure {
         }
     }
     if error.is_timeout() {
-        return Failure::transient(format!("no answer within {} s", REQUEST_TIMEOUT.as_secs()));
+        return Failure::transient(format!("no response within {}s", REQUEST_TIMEOUT.as_secs()));
     }
     let what = if error.is_connect() {
         "cannot connect"
     } else {
-        "the exchange failed"
+        "request failed"
     };
     Failure::transient(format!("{what}: {cause}"))
 }
 
 /// The name may lead elsewhere soon, or the operator may allow the address.
 fn denied_failure(denied: &Denied) -> Failure {
-    Failure::new(FailureKind::Doubtful, format!("not allowed: {denied}"))
+    Failure::new(
+        FailureKind::Doubtful,
+        format!("address not allowed: {denied}"),
+    )
 }
 
 /// Resolves names to allowed addresses alone.

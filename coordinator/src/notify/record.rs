@@ -35,7 +35,7 @@ pub(super) fn records(
             RowState::Sent(_) => (DeliveryResult::Sent, tried?.met.detail.clone()),
             RowState::Dead(why) => (DeliveryResult::Dead, why.clone()),
             RowState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
-            RowState::Superseded(by) => (DeliveryResult::Superseded, format!("said by {by}")),
+            RowState::Superseded(by) => (DeliveryResult::Superseded, format!("superseded by {by}")),
         };
         let was_tried = tried
             .is_some_and(|f| !matches!(f.met.answer, Answer::Withheld(_) | Answer::Skipped(_)));
@@ -81,7 +81,7 @@ pub(super) fn subject(row: &Row) -> String {
         // Its message is made when it is due, from the incident as it stands then.
         return match row.purpose {
             Purpose::Reminder(n) => format!("reminder {n}"),
-            _ => "a step of a route".to_owned(),
+            _ => "escalation step".to_owned(),
         };
     }
     let body = Body::from_json(&row.body).ok();

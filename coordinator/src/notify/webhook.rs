@@ -34,17 +34,17 @@ pub(super) async fn send(
 /// A header of the user's.
 pub(super) fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), Failure> {
     let header = name.parse().ok().zip(value.parse().ok());
-    header.ok_or_else(|| Failure::new(FailureKind::Permanent, "a header is malformed"))
+    header.ok_or_else(|| Failure::new(FailureKind::Permanent, "a custom header is malformed"))
 }
 
 fn signed(secret: &str, key: &str, body: &str, now: Time) -> Result<HeaderMap, Failure> {
     let malformed =
-        |what: &str| Failure::new(FailureKind::Permanent, format!("its {what} is malformed"));
+        |what: &str| Failure::new(FailureKind::Permanent, format!("the {what} is malformed"));
     let timestamp = now.as_millis().div_euclid(1000);
     let signature = Webhook::new(secret)
         .and_then(|webhook| webhook.sign(key, timestamp, body.as_bytes()))
         .map_err(|_| malformed("signing secret"))?;
-    let value = |text: &str| HeaderValue::from_str(text).map_err(|_| malformed("key"));
+    let value = |text: &str| HeaderValue::from_str(text).map_err(|_| malformed("idempotency key"));
     let mut headers = HeaderMap::new();
     headers.insert(HEADER_WEBHOOK_ID, value(key)?);
     headers.insert(HEADER_WEBHOOK_TIMESTAMP, HeaderValue::from(timestamp));

@@ -167,7 +167,10 @@ impl Worker {
     async fn load(&mut self) -> anyhow::Result<()> {
         let rows = self.outbox.load().await?;
         if !rows.is_empty() {
-            tracing::info!(rows = rows.len(), "outbox taken up");
+            tracing::info!(
+                rows = rows.len(),
+                "pending notifications loaded from the outbox"
+            );
         }
         self.apply(Input::Added(rows)).await?;
         // That news may have been lost, with a crash or a full mailbox.
@@ -176,7 +179,7 @@ impl Worker {
 
     /// What is in the mailbox is in the store as well.
     async fn reload(&mut self, mailbox: &mut Mailbox) -> anyhow::Result<()> {
-        tracing::warn!("the notifier fell behind and reads the outbox from the store");
+        tracing::warn!("notifier fell behind, reloading the outbox from the store");
         let mut saved = Vec::new();
         let mut asked = Vec::new();
         while let Ok(event) = mailbox.events.try_recv() {
@@ -235,12 +238,14 @@ impl Worker {
             let rows = self.rows.remove(&task)?;
             let row = *rows.first()?;
             let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
-                tracing::error!(row, %error, "an attempt to notify broke down");
+                tracing::error!(row, %error, "delivery attempt failed with an internal error");
                 Finished {
                     rows: rows.into_iter().collect(),
                     at: self.shared.clock.now(),
                     took: Duration::ZERO,
-                    met: Attempted::failed(Failure::transient("the attempt broke down")),
+                    met: Attempted::failed(Failure::transient(
+                        "internal error during the delivery attempt",
+                    )),
                 }
             });
             let (answer, random) = (finished.met.answer.clone(), random::number());
@@ -337,7 +342,7 @@ impl Worker {
         match report {
             Report::Disable { channel, reason } => channels.disable(channel, reason).await,
             Report::Failing { channel, error, .. } => {
-                tracing::warn!(%channel, error, "channel fails");
+                tracing::warn!(%channel, error, "channel is failing");
                 channels.failing(channel, Some(error)).await;
             }
             Report::Working { channel } => channels.failing(channel, None).await,
@@ -362,7 +367,10 @@ impl Worker {
                     None => return Ok(()),
                 },
                 () = &mut limit => {
-                    tracing::info!(attempts = self.attempts.len(), "attempts cut off by the stop");
+                    tracing::info!(
+                        attempts = self.attempts.len(),
+                        "delivery attempts interrupted by shutdown"
+                    );
                     return Ok(());
                 }
             }
@@ -410,7 +418,7 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
         Some(Channel {
             disabled: Some(why),
             ..
-        }) => Attempted::withheld(format!("the channel is off: {why}")),
+        }) => Attempted::withheld(format!("the channel is disabled: {why}")),
         Some(channel) => {
             let is_digest = rows.len() > 1;
             let attempt = Attempt {
@@ -420,7 +428,11 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
             };
             let mut met = shared.senders.send(&channel, &attempt, at).await;
             if is_digest {
-                met.detail = format!("{} (in a summary of {})", met.detail, rows.len());
+                met.detail = format!(
+                    "{} (in a digest of {} notifications)",
+                    met.detail,
+                    rows.len()
+                );
             }
             log(&channel, row, &met, watch.elapsed());
             met
@@ -456,14 +468,14 @@ fn log(channel: &Channel, row: &Row, met: &Attempted, took: Duration) {
         }
         Answer::ByReceiver { reached: true, .. } => {
             let refused = &met.detail;
-            tracing::warn!(%channel, key, event, attempt, elapsed_ms, refused, "notification sent in part");
+            tracing::warn!(%channel, key, event, attempt, elapsed_ms, refused, "notification partially sent");
         }
         Answer::Failed(_) | Answer::ByReceiver { .. } => {
             let error = &met.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, error, "notification not sent");
         }
         Answer::Withheld(why) | Answer::Skipped(why) => {
-            tracing::info!(%channel, key, event, why, "notification withheld");
+            tracing::info!(%channel, key, event, why, "notification skipped");
         }
     }
 }

@@ -92,7 +92,7 @@ fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> 
     let message = match duration::parse(&value) {
         Ok(hold) if hold <= FLAP_HOLD_MAX => return Some(hold),
         Ok(_) => format!("`{value}` is longer than 24h"),
-        Err(_) => format!("`{value}` is not a duration"),
+        Err(_) => format!("`{value}` is not a valid duration"),
     };
     problems.add(place, message, "use 0s to 24h, such as 20m");
     None
@@ -102,7 +102,7 @@ fn owners(given: Option<usize>, problems: &mut Problems) -> usize {
     let owners = given.unwrap_or(1);
     if !(1..=OWNERS_MAX).contains(&owners) {
         let remedy = format!("use 1 to {OWNERS_MAX}");
-        problems.add("--owners", format!("{owners} is out of bounds"), remedy);
+        problems.add("--owners", format!("{owners} is out of range"), remedy);
     }
     owners
 }
@@ -144,8 +144,8 @@ fn regions(
                 texts.push(name);
             }
             None => {
-                let remedy = "write name = \"eu-west\" below it";
-                problems.add(file.head(&section), "a region needs its name", remedy);
+                let remedy = "add a line such as name = \"eu-west\" to this section";
+                problems.add(file.head(&section), "the region has no name", remedy);
             }
         }
     }
@@ -162,7 +162,7 @@ fn display_name(given: Given<String>, problems: &mut Problems) -> Option<String>
     match name::display_name(&given.value) {
         Ok(name) => Some(name),
         Err(error) => {
-            let message = format!("`{}` cannot be a display name", given.value);
+            let message = format!("`{}` is not a valid display name", given.value);
             problems.add(given.place, message, error.to_string());
             None
         }
@@ -197,16 +197,16 @@ fn certificate(
         (Some(cert), None) => {
             problems.add(
                 cert.place,
-                "is a certificate without its key",
-                "give the key's file too",
+                "the certificate has no private key",
+                "also specify the key file",
             );
             None
         }
         (None, Some(key)) => {
             problems.add(
                 key.place,
-                "is a key without its certificate",
-                "give the certificate's file too",
+                "the private key has no certificate",
+                "also specify the certificate file",
             );
             None
         }
@@ -219,18 +219,18 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     let hello = file.text_under("--smtp-hello", &flags.smtp_hello, "smtp.hello");
     let authorities = file.path_under("--smtp-ca-file", &flags.smtp_ca_file, "smtp.ca_file");
     let given = ("--smtp-url", &flags.smtp_url, &daemon.smtp_url_file);
-    let url = match secret_url("smtp", "mail relay", given, file) {
+    let url = match secret_url("smtp", "SMTP server", given, file) {
         Ok(Some(url)) => url,
         Err(found) => {
             problems.extend(found);
             return None;
         }
         Ok(None) => {
-            let from = from.map(|from| (from.place, "is a sender without a mail relay"));
-            let hello = hello.map(|hello| (hello.place, "is a name for no mail relay"));
-            let authorities = authorities.map(|file| (file.place, "is trusted for no mail relay"));
+            let from = from.map(|from| (from.place, "requires an SMTP server"));
+            let hello = hello.map(|hello| (hello.place, "requires an SMTP server"));
+            let authorities = authorities.map(|file| (file.place, "requires an SMTP server"));
             for (place, message) in [from, hello, authorities].into_iter().flatten() {
-                let remedy = "give the mail relay's URL too, or leave this out";
+                let remedy = "also specify the SMTP server URL, or remove this setting";
                 problems.add(place, message, remedy);
             }
             return None;
@@ -265,9 +265,9 @@ fn relay_hello(given: Given<String>, problems: &mut Problems) -> Option<Hello> {
     match Hello::parse(&given.value) {
         Some(hello) => Some(hello),
         None => {
-            let message = format!("`{}` is no host name", given.value);
+            let message = format!("`{}` is not a valid hostname", given.value);
             let remedy =
-                "write a name such as vigilmon.example.org, or an address such as [192.0.2.1]";
+                "use a hostname such as vigilmon.example.org, or an address such as [192.0.2.1]";
             problems.add(given.place, message, remedy);
             None
         }
@@ -278,7 +278,7 @@ fn relay_authorities(given: Given<PathBuf>, problems: &mut Problems) -> Option<A
     match Authorities::read(&given.value) {
         Ok(authorities) => Some(authorities),
         Err(why) => {
-            let remedy = "give the PEM file of the authority that signed the relay's certificate";
+            let remedy = "specify the PEM file of the CA that signed the SMTP server's certificate";
             problems.add(given.place, why, remedy);
             None
         }
@@ -300,7 +300,7 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
     let every = file.text_under("--alive-every", &flags.alive_every, "alive.every");
     let url = secret_url(
         "alive",
-        "watcher",
+        "alive",
         ("--alive-url", &flags.alive_url, &flags.alive_url_file),
         file,
     )?;
@@ -309,8 +309,8 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
         if let Some(every) = every {
             problems.add(
                 every.place,
-                "is given without a URL",
-                "give --alive-url too, or leave this out",
+                "requires an alive URL",
+                "also specify --alive-url, or remove this setting",
             );
         }
         return problems.or(None);
@@ -318,8 +318,8 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
     if !url::Url::parse(&url.value).is_ok_and(|url| ["http", "https"].contains(&url.scheme())) {
         problems.add(
             url.place,
-            "is no URL of the web",
-            "write one that begins with https:// or http://",
+            "is not a valid HTTP URL",
+            "use a URL that starts with https:// or http://",
         );
     }
     let given = or("--alive-every", every, "1m");
@@ -327,7 +327,7 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
     if !(1..=86_400).contains(&every.as_secs()) {
         problems.add(
             given.place,
-            format!("`{}` will not do as an interval", given.value),
+            format!("`{}` is not a valid interval", given.value),
             "use 1s to 1d, such as 1m",
         );
     }
@@ -362,8 +362,8 @@ fn secret_url(
         (url, None) => return Ok(url),
         (Some(url), Some(path)) => problems.add(
             url.place,
-            format!("is given beside {}", path.place),
-            "give one of the two",
+            format!("conflicts with {}", path.place),
+            "specify only one of them",
         ),
         (None, Some(Given { value: path, place })) => match files::value(&path) {
             Ok(value) => return Ok(Some(Given { value, place })),
@@ -376,7 +376,7 @@ fn secret_url(
                 problems.add(
                     place,
                     message,
-                    format!("give a file that holds the {of}'s URL"),
+                    format!("specify a file that contains the {of} URL"),
                 );
             }
         },
@@ -388,11 +388,11 @@ fn on_damage(file: &mut Settings, problems: &mut Problems) {
     if let Some(given) = file.text("store.on_damage")
         && given.value != "stop"
     {
-        let message = format!("`{}` is not known", given.value);
+        let message = format!("unknown value `{}`", given.value);
         problems.add(
             given.place,
             message,
-            "write stop: a damaged store ends the start",
+            "use stop, which aborts startup if a store is corrupt",
         );
     }
 }

@@ -11,8 +11,8 @@ use vigilmon_runtime::telemetry::Format;
 
 pub(super) fn address(given: &Given<String>, problems: &mut Problems) -> SocketAddr {
     given.value.parse().unwrap_or_else(|_| {
-        let remedy = "write an IP address and a port, such as 127.0.0.1:8440 or [::]:8440";
-        let message = format!("`{}` is not an address to listen on", given.value);
+        let remedy = "use an IP address and port, such as 127.0.0.1:8440 or [::]:8440";
+        let message = format!("`{}` is not a valid listen address", given.value);
         problems.add(given.place.as_str(), message, remedy);
         SocketAddr::from(([127, 0, 0, 1], 0))
     })
@@ -29,13 +29,13 @@ pub(super) fn host_and_port(given: &Given<String>, problems: &mut Problems) -> S
     let is_host = url::Host::parse(host).is_ok() && !["0.0.0.0", "[::]"].contains(&host);
     if !is_host || !matches!(port.parse::<u16>(), Ok(1..)) {
         let message = format!(
-            "`{}` is not an address that others can connect to",
+            "`{}` is not an address that other coordinators can connect to",
             given.value
         );
         problems.add(
             given.place.as_str(),
             message,
-            "write a host and a port, such as 10.0.0.5:8441",
+            "use a host and port, such as 10.0.0.5:8441",
         );
     }
     text.to_owned()
@@ -47,12 +47,12 @@ pub(super) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<R
     for Given { value: text, place } in texts {
         match Region::parse(text) {
             Ok(region) if regions.contains(&region) => {
-                let message = format!("`{text}` is named twice");
-                problems.add(place.as_str(), message, "name each once");
+                let message = format!("duplicate region `{text}`");
+                problems.add(place.as_str(), message, "list each region only once");
             }
             Ok(region) => regions.push(region),
             Err(error) => {
-                let message = format!("`{text}` is no region");
+                let message = format!("`{text}` is not a valid region name");
                 problems.add(place.as_str(), message, error.to_string());
             }
         }
@@ -74,8 +74,9 @@ pub(super) fn server_names(texts: &[Given<String>], problems: &mut Problems) -> 
     names.sort();
     names.dedup();
     if let Some(first) = texts.first().filter(|_| names.len() > GIVEN_MAX) {
-        let message = format!("{} names are more than a certificate takes", names.len());
-        let remedy = format!("name at most {GIVEN_MAX}, or a wildcard, such as *.example.org");
+        let message = format!("{} names are too many for one certificate", names.len());
+        let remedy =
+            format!("specify at most {GIVEN_MAX}, or use a wildcard such as *.example.org");
         problems.add(first.place.as_str(), message, remedy);
     }
     names
@@ -91,8 +92,12 @@ pub(super) fn networks(texts: &[Given<String>], problems: &mut Problems) -> Vec<
         match parse(text) {
             Some(net) => nets.push(net),
             None => {
-                let remedy = "write an address with a prefix length, such as 10.0.0.0/8";
-                problems.add(place.as_str(), format!("`{text}` is no network"), remedy);
+                let remedy = "use CIDR notation, such as 10.0.0.0/8";
+                problems.add(
+                    place.as_str(),
+                    format!("`{text}` is not a valid network"),
+                    remedy,
+                );
             }
         }
     }
@@ -104,7 +109,7 @@ pub(super) fn format(given: &Given<String>, problems: &mut Problems) -> Format {
         "text" => Format::Text,
         "json" => Format::Json,
         other => {
-            let message = format!("`{other}` is no format");
+            let message = format!("`{other}` is not a valid log format");
             problems.add(given.place.as_str(), message, "use text or json");
             Format::Text
         }

@@ -60,10 +60,9 @@ struct Relay {
 
 /// What problems with the relay's URL are called; others are the sender's.
 pub const URL_FIELD: &str = "VIGILMON_SMTP_URL";
-const URL_REMEDY: &str = "write smtps://user:password@host or smtp://host?tls=required";
+const URL_REMEDY: &str = "use smtps://user:password@host or smtp://host?tls=required";
 /// What would end the user and the password of a URL early.
-const ESCAPES: &str =
-    "in user and password write %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %";
+const ESCAPES: &str = "encode the username and password, using %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %";
 
 impl Smtp {
     /// Reads `smtps://user:password@host` or `smtp://…?tls=required|opportunistic|none`, and the
@@ -78,9 +77,9 @@ impl Smtp {
         if sender.is_none() {
             let message = match from {
                 "" => "is not set".to_owned(),
-                from => format!("`{from}` is not a mail address"),
+                from => format!("`{from}` is not a valid email address"),
             };
-            let remedy = "set the sender of mails, such as vigilmon@example.org";
+            let remedy = "set the sender address, such as vigilmon@example.org";
             problems.add("VIGILMON_SMTP_FROM", message, remedy);
         }
         match (Relay::parse(url.expose(), &mut problems), sender) {
@@ -180,7 +179,9 @@ impl Authorities {
         let mut store = RootCertStore::empty();
         for authority in &found {
             let added = store.add(authority.clone());
-            added.map_err(|error| format!("{name} holds no authority: {error}"))?;
+            added.map_err(|error| {
+                format!("{name} does not contain a valid CA certificate: {error}")
+            })?;
         }
         Ok(Self(found))
     }
@@ -201,18 +202,18 @@ impl Relay {
     fn parse(text: &str, problems: &mut Problems) -> Option<Self> {
         let text = text.trim();
         let Some((_, rest)) = text.split_once("://") else {
-            problems.add(URL_FIELD, "is not a URL", with_scheme(text));
+            problems.add(URL_FIELD, "is not a valid URL", with_scheme(text));
             return None;
         };
         // Said before it is parsed: what follows would show a part of the password.
         let login = rest.rsplit_once('@').map_or("", |(login, _)| login);
         if let Some(sign) = login.chars().find(|c| matches!(c, '/' | '?' | '#')) {
-            let message = format!("has a `{sign}` in its user or password");
+            let message = format!("contains `{sign}` in the username or password");
             problems.add(URL_FIELD, message, ESCAPES);
             return None;
         }
         let Ok(url) = Url::parse(text) else {
-            problems.add(URL_FIELD, "is not a URL", URL_REMEDY);
+            problems.add(URL_FIELD, "is not a valid URL", URL_REMEDY);
             return None;
         };
         let mut found = Problems::none();
@@ -223,7 +224,7 @@ impl Relay {
             Encryption::None => PORT_PLAIN,
         };
         if !matches!(url.path(), "" | "/") {
-            let message = format!("has a path, `{}`", url.path());
+            let message = format!("must not have a path (found `{}`)", url.path());
             found.add(URL_FIELD, message, URL_REMEDY);
         }
         let relay = Self {
@@ -252,7 +253,7 @@ fn with_scheme(text: &str) -> String {
     }
     let is_wrapped = text.starts_with("smtps") || port == PORT_WRAPPED.to_string();
     let scheme = if is_wrapped { "smtps" } else { "smtp" };
-    format!("write {scheme}://{host}")
+    format!("use {scheme}://{host}")
 }
 
 fn host(url: &Url, problems: &mut Problems) -> String {
@@ -260,7 +261,7 @@ fn host(url: &Url, problems: &mut Problems) -> String {
         Some(Host::Ipv6(v6)) => v6.to_string(),
         Some(host) if !host.to_string().is_empty() => host.to_string(),
         Some(_) | None => {
-            problems.add(URL_FIELD, "names no host", URL_REMEDY);
+            problems.add(URL_FIELD, "has no host", URL_REMEDY);
             String::new()
         }
     }
@@ -271,14 +272,18 @@ fn encryption(url: &Url, problems: &mut Problems) -> Encryption {
         "smtps" => Encryption::Wrapped,
         "smtp" => Encryption::Required,
         other => {
-            problems.add(URL_FIELD, format!("the scheme is `{other}`"), URL_REMEDY);
+            problems.add(
+                URL_FIELD,
+                format!("unsupported scheme `{other}`"),
+                URL_REMEDY,
+            );
             return Encryption::Required;
         }
     };
     for (key, value) in url.query_pairs() {
         encryption = match (key.as_ref(), value.as_ref(), url.scheme()) {
             ("tls", _, "smtps") => {
-                let message = "has `tls` with smtps, which is TLS anyway";
+                let message = "`tls` cannot be used with smtps, which always uses TLS";
                 problems.add(URL_FIELD, message, URL_REMEDY);
                 encryption
             }
@@ -287,11 +292,15 @@ fn encryption(url: &Url, problems: &mut Problems) -> Encryption {
             ("tls", "none", _) => Encryption::None,
             ("tls", value, _) => {
                 let remedy = "use required, opportunistic or none";
-                problems.add(URL_FIELD, format!("`tls={value}` is not known"), remedy);
+                problems.add(
+                    URL_FIELD,
+                    format!("invalid parameter value `tls={value}`"),
+                    remedy,
+                );
                 encryption
             }
             (key, _, _) => {
-                let message = format!("the parameter `{key}` is not known");
+                let message = format!("unknown parameter `{key}`");
                 problems.add(URL_FIELD, message, URL_REMEDY);
                 encryption
             }
@@ -306,8 +315,8 @@ fn user(url: &Url, problems: &mut Problems) -> Option<(String, Secret)> {
         (Some(user), _) if user.is_empty() => None,
         (Some(user), Some(password)) => Some((user, Secret::new(password))),
         _ => {
-            let message = "user or password is not text";
-            problems.add(URL_FIELD, message, "percent-encode UTF-8");
+            let message = "the username or password is not valid UTF-8";
+            problems.add(URL_FIELD, message, "use percent-encoded UTF-8");
             None
         }
     }

@@ -41,7 +41,7 @@ const SESSIONS_MAX: usize = 4;
 const SAID_MAX: usize = 200;
 
 /// What a failure begins with that is no answer of the relay.
-pub(super) const UNUSABLE: &str = "the relay cannot be used: ";
+pub(super) const UNUSABLE: &str = "SMTP connection failed: ";
 
 /// Opens sessions, and hands one on when further mails wait for it.
 pub(crate) struct Sessions {
@@ -95,7 +95,7 @@ impl Sessions {
         let place = timeout(ANSWER_WITHIN, self.places.acquire()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
         let Ok(Ok(place)) = place else {
-            let text = format!("the relay is busy with {SESSIONS_MAX} other mails");
+            let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
             return Err(Failure::transient(text));
         };
         let connection = match self.left().await {
@@ -215,7 +215,7 @@ impl Session<'_> {
         text: &[u8],
     ) -> Result<Answers, Failure> {
         if self.is_broken {
-            return Err(Failure::transient("the relay ended the session"));
+            return Err(Failure::transient("the SMTP server closed the session"));
         }
         let refused = match self.ask(from, to).await {
             Ok(refused) => refused,
@@ -324,7 +324,7 @@ impl Trouble {
 
     /// As what the relay said to the whole mail.
     fn of_relay(&self) -> Failure {
-        self.failure("the relay answered ")
+        self.failure("the SMTP server returned ")
     }
 
     /// What it means. A wrong setting of ours is likely being mended.
@@ -333,7 +333,7 @@ impl Trouble {
             Self::Answer(error) => error,
             Self::Silence(limit) => {
                 let seconds = limit.as_secs();
-                let text = format!("the relay did not answer within {seconds} s");
+                let text = format!("the SMTP server did not respond within {seconds}s");
                 return Failure::transient(text);
             }
         };
@@ -347,9 +347,9 @@ impl Trouble {
             .collect();
         let Some(code) = error.status().map(|code| code.to_string()) else {
             let remedy = if cause.contains("UnknownIssuer") {
-                "; name the file of its authority with --smtp-ca-file"
+                "; specify the server's CA certificate with --smtp-ca-file"
             } else if cause.contains("CaUsedAsEndEntity") {
-                "; give the relay a certificate that is no authority itself (CA:FALSE)"
+                "; configure the SMTP server with a non-CA certificate (CA:FALSE)"
             } else {
                 ""
             };
@@ -363,11 +363,11 @@ impl Trouble {
         match code.as_str() {
             "530" | "534" | "535" | "538" => Failure::new(
                 FailureKind::Doubtful,
-                format!("{text}; check user and password in VIGILMON_SMTP_URL"),
+                format!("{text}; check the username and password in VIGILMON_SMTP_URL"),
             ),
             _ if of_hello => Failure::new(
                 FailureKind::Doubtful,
-                format!("{text}; name this machine as the relay wants it with --smtp-hello"),
+                format!("{text}; set --smtp-hello to a hostname that the SMTP server accepts"),
             ),
             _ if error.is_permanent() => Failure::new(FailureKind::Permanent, text),
             _ => Failure::transient(text),

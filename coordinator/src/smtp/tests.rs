@@ -60,29 +60,30 @@ fn a_relay_that_cannot_be_is_refused_with_everything_wrong() {
     for (url, part) in [
         (
             "mail.example.org",
-            "is not a URL; write smtp://mail.example.org",
+            "is not a valid URL; use smtp://mail.example.org",
         ),
         (
             "localhost:2525",
-            "is not a URL; write smtp://localhost:2525",
+            "is not a valid URL; use smtp://localhost:2525",
         ),
-        ("mail.example.org:465", "write smtps://mail.example.org:465"),
-        ("smtp:mail.example.org", "write smtp://mail.example.org"),
+        ("mail.example.org:465", "use smtps://mail.example.org:465"),
+        ("smtp:mail.example.org", "use smtp://mail.example.org"),
         (
             "user:hunter2@mail.example.org",
-            "write smtps://user:password@host",
+            "use smtps://user:password@host",
         ),
         (
             "smtp://ana@example.org:hunter/2@mail.example.org",
-            "has a `/` in its user or password; in user and password write %40 for @, %2F for /",
+            "contains `/` in the username or password; encode the username and password, using \
+             %40 for @, %2F for /",
         ),
-        ("smtp://ana:12/hunter2@mail.example.org", "has a `/`"),
-        ("smtp://ana:12?hunter2@mail.example.org", "has a `?`"),
-        ("smtp://ana:12#hunter2@mail.example.org", "has a `#`"),
+        ("smtp://ana:12/hunter2@mail.example.org", "contains `/`"),
+        ("smtp://ana:12?hunter2@mail.example.org", "contains `?`"),
+        ("smtp://ana:12#hunter2@mail.example.org", "contains `#`"),
         ("http://mail.example.org", "`http`"),
-        ("smtp://", "names no host"),
+        ("smtp://", "has no host"),
         ("smtp://h?tls=maybe", "`tls=maybe`"),
-        ("smtps://h?tls=none", "TLS anyway"),
+        ("smtps://h?tls=none", "always uses TLS"),
         ("smtp://h?starttls=1", "`starttls`"),
         ("smtp://h/inbox", "`/inbox`"),
     ] {

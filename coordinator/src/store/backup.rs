@@ -50,10 +50,10 @@ pub enum RestoreError {
         source: std::io::Error,
     },
     /// It is none.
-    #[error("{} is no backup of Vigilmon's", .0.display())]
+    #[error("{} is not a Vigilmon backup", .0.display())]
     Foreign(PathBuf),
     /// It is not as it was written.
-    #[error("{} is damaged: {cause}; take another backup", .file.display())]
+    #[error("{} is corrupt: {cause}; use a different backup", .file.display())]
     Damaged {
         /// The file.
         file: PathBuf,
@@ -61,7 +61,8 @@ pub enum RestoreError {
         cause: String,
     },
     /// A record cannot be decoded.
-    #[error("{} cannot be restored: {cause}; use the version that wrote it ({version}) or a newer one, and the secret.key of then", .file.display())]
+    #[error("cannot restore {}: {cause}; use the version that wrote it ({version}) or a newer one, \
+         and the secret.key that was in use at backup time", .file.display())]
     Unreadable {
         /// The file.
         file: PathBuf,
@@ -71,7 +72,7 @@ pub enum RestoreError {
         cause: StoreError,
     },
     /// The folder is not empty.
-    #[error("the folder {} is not empty: it holds `{found}`; choose an empty or a new folder", .folder.display())]
+    #[error("the directory {} is not empty: it contains `{found}`; choose an empty or new directory", .folder.display())]
     NotEmpty {
         /// The folder.
         folder: PathBuf,
@@ -82,7 +83,7 @@ pub enum RestoreError {
     #[error(transparent)]
     Folder(#[from] DataDirError),
     /// The disk will not take it.
-    #[error("cannot write into {}: {cause}; what was begun there can be removed", .folder.display())]
+    #[error("cannot write to {}: {cause}; you can delete the partially restored files there", .folder.display())]
     Disk {
         /// The folder.
         folder: PathBuf,
@@ -161,7 +162,7 @@ pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
     })?;
     let state = state.ok_or_else(|| RestoreError::Damaged {
         file: file.to_owned(),
-        cause: "it holds no state".to_owned(),
+        cause: "it contains no state".to_owned(),
     })?;
     Ok(Backup {
         made_at: Time::from_millis(head.made_ms),
@@ -180,10 +181,12 @@ fn records(bytes: &[u8]) -> Result<(pb::BackupHead, Vec<Entry>), Option<&'static
     let end = bytes
         .len()
         .checked_sub(DIGEST_LEN)
-        .ok_or(Some("it was cut"))?;
+        .ok_or(Some("it is truncated"))?;
     let (body, digest) = bytes.split_at(end);
     if Sha256::digest(body)[..] != *digest {
-        return Err(Some("its checksum is wrong, so it was cut or changed"));
+        return Err(Some(
+            "checksum mismatch (the file was truncated or modified)",
+        ));
     }
     let mut rest = body.get(FORMAT.len()..).unwrap_or_default();
     let malformed = Some("a record is malformed");
@@ -199,7 +202,7 @@ fn records(bytes: &[u8]) -> Result<(pb::BackupHead, Vec<Entry>), Option<&'static
 
 /// The next record; `None` at their end.
 fn take<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Option<&'static str>> {
-    let cut = Some("a record was cut");
+    let cut = Some("a record is truncated");
     let (length, behind) = rest.split_first_chunk::<4>().ok_or(cut)?;
     let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| cut)?;
     if length == 0 {

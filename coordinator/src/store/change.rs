@@ -214,8 +214,8 @@ pub(super) fn incident_gone(
 ) -> StoreError {
     StoreError::Unreadable {
         store,
-        record: "monitor's open incident",
-        cause: format!("monitor {monitor} names incident {incident}, which is gone"),
+        record: "open incident",
+        cause: format!("monitor {monitor} refers to incident {incident}, which is missing"),
     }
 }
 

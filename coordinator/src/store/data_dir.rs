@@ -42,7 +42,8 @@ impl Drop for DataDir {
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
     /// It cannot be made, read or written.
-    #[error("the data folder {} cannot be used: {source}; give its path to this user (chown, chmod u+rwx) or choose another with --data", .folder.display())]
+    #[error("cannot use the data directory {}: {source}; give this user access to it (chown, chmod \
+         u+rwx), or choose another with --data", .folder.display())]
     Unusable {
         /// The folder.
         folder: PathBuf,
@@ -50,7 +51,8 @@ pub enum DataDirError {
         source: io::Error,
     },
     /// It holds something that is not ours.
-    #[error("the folder {} is not Vigilmon's: it holds `{found}`; choose an empty or a new one with --data", .folder.display())]
+    #[error("{} is not a Vigilmon data directory: it contains `{found}`; choose an empty or new \
+         directory with --data", .folder.display())]
     Foreign {
         /// The folder.
         folder: PathBuf,
@@ -58,19 +60,25 @@ pub enum DataDirError {
         found: String,
     },
     /// Another process has it.
-    #[error("the data folder {} is in use by another process; stop that one, or choose another folder with --data", .folder.display())]
+    #[error("the data directory {} is in use by another process; stop that process, or choose \
+         another directory with --data", .folder.display())]
     InUse {
         /// The folder.
         folder: PathBuf,
     },
     /// Its data is in PostgreSQL.
-    #[error("the data of {} is in {database} now; start with --store, or bring it back with `vigilmon-coordinator copy`. To go on with what the folder itself holds, remove its file {IN_DATABASE}", .folder.display())]
+    #[error("the data in {} was moved to {database}; start with --store, or move it back with \
+         `vigilmon-coordinator copy`. To use the old data in the directory instead, delete its \
+         {IN_DATABASE} file", .folder.display())]
     InDatabase { folder: PathBuf, database: String },
     /// It has stores of its own beside `--store`.
-    #[error("the data folder {at} has a store of its own, which --store would leave behind; move it with `vigilmon-coordinator copy --from {at} --to URL`, or choose another folder with --data", at = .folder.display())]
+    #[error("the data directory {at} contains an embedded store, which --store would ignore; move \
+         the data with `vigilmon-coordinator copy --from {at} --to URL`, or choose another \
+         directory with --data", at = .folder.display())]
     NotCopied { folder: PathBuf },
     /// Another version wrote it.
-    #[error("the data folder {} has layout {found}, this version knows {FORMAT}; run the version that wrote it, or a newer one", .folder.display())]
+    #[error("the data directory {} has layout {found}, but this version supports {FORMAT}; run the \
+         version that wrote it or a newer one", .folder.display())]
     OtherFormat {
         /// The folder.
         folder: PathBuf,

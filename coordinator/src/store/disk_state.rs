@@ -102,7 +102,7 @@ impl StateStore for DiskState {
         let read = move || read(entries.into_iter(), &*seal);
         let state = tokio::task::spawn_blocking(read).await;
         let state = state.map_err(|e| self.owner.failure().note(e))??;
-        state.ok_or_else(|| self.owner.failure().note("it has lost its records"))
+        state.ok_or_else(|| self.owner.failure().note("its records are missing"))
     }
 
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {

@@ -8,7 +8,10 @@ use std::sync::OnceLock;
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum StoreError {
     /// Reading or writing failed; the store takes no more until a restart.
-    #[error("the {store} store in {folder} failed: {cause}; free or repair the disk, then restart")]
+    #[error(
+        "the {store} store in {folder} failed: {cause}; free up space or repair the disk, then \
+         restart"
+    )]
     Failed {
         /// `state` or `history`.
         store: &'static str,
@@ -21,7 +24,9 @@ pub enum StoreError {
     #[error("{0}")]
     Database(String),
     /// A record is none that this version can read.
-    #[error("the {store} store holds a {record} that this version cannot read: {cause}")]
+    #[error(
+        "the {store} store contains a record ({record}) that this version cannot read: {cause}"
+    )]
     Unreadable {
         /// `state` or `history`.
         store: &'static str,

@@ -26,7 +26,8 @@ pub enum OpenError {
     #[error(transparent)]
     Folder(#[from] DataDirError),
     /// The disk will not take it, or not let us.
-    #[error("the {store} store in {} cannot be opened: {cause}; free or repair the disk, or give its files to this user", .folder.display())]
+    #[error("the {store} store in {} cannot be opened: {cause}; free up space or repair the disk, or \
+         make this user the owner of the files", .folder.display())]
     Disk {
         /// `state` or `history`.
         store: &'static str,
@@ -36,7 +37,7 @@ pub enum OpenError {
         cause: String,
     },
     /// A store is damaged.
-    #[error("the {store} store in {} is damaged: {cause}; {}", .folder.display(), remedy(.data, .backup.as_deref()))]
+    #[error("the {store} store in {} is corrupt: {cause}; {}", .folder.display(), remedy(.data, .backup.as_deref()))]
     Damaged {
         /// `state` or `history`.
         store: &'static str,
@@ -50,7 +51,10 @@ pub enum OpenError {
         backup: Option<PathBuf>,
     },
     /// The state holds a record that this version cannot read.
-    #[error("{0}; run the version that wrote it or a newer one, with the secret key of then")]
+    #[error(
+        "{0}; run the version that wrote it or a newer one, with the secret.key that was in use \
+         at the time"
+    )]
     Unreadable(StoreError),
 }
 
@@ -61,9 +65,9 @@ fn remedy(data: &Path, backup: Option<&Path>) -> String {
         None => "no backup was found".to_owned(),
     };
     format!(
-        "{newest}; move {data} away, then restore a backup with `vigilmon-coordinator restore FILE \
-         --data {data} --keys FOLDER`, where FOLDER is what was moved away; or put back a copy \
-         that was made while it was stopped, or start empty"
+        "{newest}. To recover, rename {data} and run `vigilmon-coordinator restore FILE --data \
+         {data} --keys DIR`, where DIR is the renamed directory. Alternatively, replace it with \
+         a copy made while the coordinator was stopped, or start with an empty directory"
     )
 }
 
@@ -90,7 +94,7 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
     }
     if !at.exists() {
         if data.history().exists() {
-            let gone = "it is gone, while the history is there";
+            let gone = "it is missing, but the history store exists";
             return Err(of_state(Cause::new(gone)));
         }
         let create = |folder: &Path| sled_state::create(folder, fresh);
@@ -124,9 +128,9 @@ async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, S
     store.close().await.map_err(failed)?;
     drop(store);
     match replace(&at, records) {
-        Ok(()) => tracing::info!("state written anew in smaller parts"),
+        Ok(()) => tracing::info!("state store rewritten with smaller records"),
         // It is as good as before, and splits what is written from now on.
-        Err(error) => tracing::warn!(%error, "state not written anew in smaller parts"),
+        Err(error) => tracing::warn!(%error, "cannot rewrite the state store with smaller records"),
     }
     let (store, state, _) = open_state(data, seal).await?;
     Ok((store, state))
@@ -176,13 +180,13 @@ async fn open_history(
     let last_ping = stores.history.last_ping();
     let lost = if witnessed > state.commit {
         let (last, had) = (state.commit.0, witnessed.0);
-        let cause = Cause::new(format!("it ends at commit {last}, but had {had}"));
+        let cause = Cause::new(format!("it ends at commit {last}, expected {had}"));
         Some(refused(data, "state", &data.state(), &cause))
     } else if applied > last {
-        let cause = format!("it ends at group {}, but had {}", last.0, applied.0);
+        let cause = format!("it ends at result group {}, expected {}", last.0, applied.0);
         Some(of_history(Cause::new(cause)))
     } else if pinged > last_ping {
-        let cause = format!("it ends at ping {last_ping}, but had {pinged}");
+        let cause = format!("it ends at ping {last_ping}, expected {pinged}");
         Some(of_history(Cause::new(cause)))
     } else {
         None

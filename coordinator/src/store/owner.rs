@@ -256,5 +256,5 @@ fn panicked(panic: &(dyn Any + Send)) -> Cause {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
     let text = text.unwrap_or("no message");
-    Cause::new(format!("the engine panicked: {text}"))
+    Cause::new(format!("the storage engine panicked: {text}"))
 }

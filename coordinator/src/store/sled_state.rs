@@ -69,12 +69,12 @@ pub(super) fn create_of(folder: &Path, writes: Vec<Write>) -> Result<(), Cause> 
 /// put into files that nobody syncs; [`create_of`] its records has none.
 pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool), Cause> {
     if !folder.join(LOG).exists() {
-        return Err(Cause::new(format!("its file `{LOG}` is gone")));
+        return Err(Cause::new(format!("its `{LOG}` file is missing")));
     }
     let sled = caught(|| Sled::open(folder))?;
     let (epoch_key, _) = first_write(Epoch::from_bytes([0; 16]));
     if sled.get(&epoch_key)?.is_none() {
-        return Err(Cause::new("it has lost its records"));
+        return Err(Cause::new("its records are missing"));
     }
     let commit = sled.get(&commit_key())?.map(|value| read_number(&value));
     let commit = CommitNo(commit.transpose().map_err(Cause::new)?.unwrap_or(0));
@@ -225,7 +225,7 @@ impl Sled {
 
     /// A record from its first part.
     fn join(&self, key: &[u8], head: &[u8]) -> Result<Vec<u8>, Cause> {
-        let cut = || Cause::new("a record lacks a part");
+        let cut = || Cause::new("part of a record is missing");
         let (count, first) = head.split_first_chunk::<COUNT_LEN>().ok_or_else(cut)?;
         let mut value = first.to_vec();
         for n in 0..u16::from_be_bytes(*count) {

@@ -18,7 +18,7 @@ pub(crate) fn check(client: &ClientCertificate) -> Result<(), String> {
     let certificates = certificates.map_err(|_| "the certificate cannot be read".to_owned())?;
     let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes());
     let key = key.map_err(|_| "the key cannot be read".to_owned())?;
-    let unusable = || "it is not a certificate and a key that TLS can use".to_owned();
+    let unusable = || "the certificate and key cannot be used for TLS".to_owned();
     let key = aws_lc_rs::default_provider()
         .key_provider
         .load_private_key(key);
@@ -34,7 +34,7 @@ pub(crate) fn check(client: &ClientCertificate) -> Result<(), String> {
     };
     match belongs {
         true => Ok(()),
-        false => Err("the key does not belong to the certificate".to_owned()),
+        false => Err("the key does not match the certificate".to_owned()),
     }
 }
 
@@ -65,6 +65,6 @@ mod tests {
         };
         assert_eq!(check(&with(key)), Ok(()));
         let wrong = check(&with(other)).unwrap_err();
-        assert_eq!(wrong, "the key does not belong to the certificate");
+        assert_eq!(wrong, "the key does not match the certificate");
     }
 }

@@ -26,7 +26,8 @@ pub fn server_names(listen: SocketAddr, public_url: &Url, given: &[String]) -> V
         tracing::warn!(
             left_out = chosen.left_out,
             most = NAMES_MAX,
-            "certificate names not all addresses of this machine; set grpc.names to those that agents use"
+            "the certificate omits some addresses of this host; set grpc.names to the addresses \
+             that agents use"
         );
     }
     chosen.names
@@ -43,7 +44,8 @@ fn addresses() -> Vec<IpAddr> {
     match if_addrs::get_if_addrs() {
         Ok(interfaces) => interfaces.iter().map(if_addrs::Interface::ip).collect(),
         Err(error) => {
-            tracing::warn!(%error, "addresses of this machine are not known; set grpc.names to those that agents use");
+            tracing::warn!(%error, "cannot list the addresses of this host; set grpc.names to the addresses that \
+                 agents use");
             Vec::new()
         }
     }

@@ -34,7 +34,7 @@ pub enum CertificateError {
     #[error("{0}")]
     Key(InvalidPem),
     /// They do not fit, or are of a sort that TLS does not know.
-    #[error("{} and {} do not fit: {error}", .cert.display(), .key.display())]
+    #[error("{} and {} are not a valid certificate and key pair: {error}", .cert.display(), .key.display())]
     Misfit {
         /// The certificate's file.
         cert: PathBuf,
@@ -56,9 +56,11 @@ impl CertificateError {
     #[must_use]
     pub const fn remedy(&self) -> &'static str {
         match self {
-            Self::Certificate(_) => "give certificates in PEM form, the server's own first",
-            Self::Key(_) => "give the certificate's private key in PEM form, not encrypted",
-            Self::Misfit { .. } => "give a certificate and the key that it was made for",
+            Self::Certificate(_) => {
+                "specify a PEM certificate chain, with the server certificate first"
+            }
+            Self::Key(_) => "specify the certificate's private key as unencrypted PEM",
+            Self::Misfit { .. } => "specify a certificate and its matching private key",
         }
     }
 }

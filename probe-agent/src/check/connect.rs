@@ -38,7 +38,7 @@ pub(super) async fn to(
     trace: &mut Trace,
 ) -> Result<TcpStream, Failure> {
     let Some(host) = url.host() else {
-        let text = "the URL names no host";
+        let text = "the URL has no host";
         return Err(Failure::down(ReasonCode::DnsFailure, text));
     };
     let port = url.port_or_known_default().unwrap_or_default();
@@ -145,10 +145,12 @@ pub(super) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<
     });
     match first_denied {
         Some(denied) if allowed.is_empty() => {
-            let text = format!("{denied}, which this agent may not reach");
+            let text = format!("{denied}, which this agent is not allowed to connect to");
             Err(Failure::ours(ReasonCode::AddressDenied, text).with_hint(denied.remedy()))
         }
-        _ if allowed.is_empty() => Err(Failure::down(ReasonCode::DnsFailure, "no address")),
+        _ if allowed.is_empty() => {
+            Err(Failure::down(ReasonCode::DnsFailure, "no IP address found"))
+        }
         _ => Ok(allowed),
     }
 }
@@ -205,7 +207,7 @@ where
         match waiting.pop_front() {
             Some(address) => running.push(attempt(address)),
             None if running.is_empty() => {
-                let nothing = || Failure::down(ReasonCode::TcpUnreachable, "no address answered");
+                let nothing = || Failure::down(ReasonCode::TcpUnreachable, "no address responded");
                 return Err(worst.unwrap_or_else(nothing));
             }
             None => {}

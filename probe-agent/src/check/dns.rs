@@ -56,7 +56,7 @@ fn by_the_system(checked: Checked) -> Checked {
     let Outcome::Down(reason) = checked.outcome else {
         return checked;
     };
-    let text = format!("the agent's resolver does not answer: {reason}");
+    let text = format!("the agent's DNS resolver did not respond: {reason}");
     let mut observation = checked.observation.unwrap_or_default();
     RESOLVER.clone_into(&mut observation.hint);
     Checked {
@@ -98,7 +98,7 @@ async fn ask(checker: &Checker, spec: &DnsSpec, trace: &mut Trace) -> Result<Ans
 
 fn question(spec: &DnsSpec) -> Result<Message, Failure> {
     let no_question = |error: &dyn std::fmt::Display| {
-        let text = format!("{} cannot be asked for: {error}", spec.name);
+        let text = format!("cannot build a DNS query for {}: {error}", spec.name);
         Failure::ours(ReasonCode::AgentCapability, text)
     };
     let mut name = Name::from_ascii(&spec.name).map_err(|error| no_question(&error))?;
@@ -190,10 +190,10 @@ async fn over_tcp(
     };
     let bytes = exchanged.await.map_err(|error| match error.kind() {
         io::ErrorKind::UnexpectedEof => {
-            let text = format!("{server} closed the connection before its answer was whole");
+            let text = format!("{server} closed the connection before the response was complete");
             Failure::down(ReasonCode::DnsFailure, text)
         }
-        _ => failure::broken(&error, "while asking"),
+        _ => failure::broken(&error, "during the DNS query"),
     })?;
     trace.leave();
     match read(&bytes, question, server)? {
@@ -204,7 +204,7 @@ async fn over_tcp(
 
 fn written(question: &Message) -> Result<Vec<u8>, Failure> {
     question.to_vec().map_err(|error| {
-        let text = format!("the question cannot be written: {error}");
+        let text = format!("cannot encode the DNS query: {error}");
         Failure::ours(ReasonCode::AgentCapability, text)
     })
 }
@@ -250,7 +250,7 @@ fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<A
 }
 
 fn broken(server: SocketAddr) -> Failure {
-    let text = format!("{server} sent an answer that cannot be read");
+    let text = format!("{server} sent a malformed DNS response");
     Failure::down(ReasonCode::DnsFailure, text)
 }
 

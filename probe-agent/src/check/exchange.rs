@@ -330,14 +330,15 @@ impl BodyError {
             Self::Exchange(error) => broken(&error, seen, trace),
             Self::Undecodable => {
                 let text =
-                    "the body cannot be decoded: it is cut, or not what `Content-Encoding` says";
+                    "cannot decode the body: it is truncated or does not match `Content-Encoding`";
                 undecodable(text.to_owned()).into()
             }
             Self::Unknown(UnknownEncoding(name)) => {
                 let accepted = body::ACCEPTED;
-                undecodable(format!("the body is encoded as `{name}`, which is not read"))
+                undecodable(format!("unsupported content encoding `{name}`"))
                     .with_hint(format!(
-                        "let the server heed `Accept-Encoding: {accepted}`; a header of the monitor's own takes its place"
+                        "configure the server to honor `Accept-Encoding: {accepted}`, and check \
+                         that the monitor does not override this header"
                     ))
                     .into()
             }
@@ -516,19 +517,19 @@ fn failed(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Failure {
     let doing = if trace.status.is_some() {
         "before the body was complete"
     } else {
-        "before an answer"
+        "before a response was received"
     };
     if seen.is_no_answer() {
         let size = UNANSWERED_MAX / 1024;
-        let text = format!("no answer in the first {size} KiB, only interim ones (1xx)");
+        let text = format!("no final response in the first {size} KiB, only 1xx responses");
         return Failure::down(ReasonCode::HttpProtocol, text);
     }
     if error.is_parse_too_large() {
         let text = if seen.lines.load(Ordering::Relaxed) > HEADER_LINES_MAX {
-            format!("the header section has more than {HEADER_LINES_MAX} lines")
+            format!("the response headers have more than {HEADER_LINES_MAX} lines")
         } else {
             let size = HEADERS_MAX / 1024;
-            format!("the header section is larger than {size} KiB")
+            format!("the response headers are larger than {size} KiB")
         };
         return Failure::down(ReasonCode::HttpHeadersTooLarge, text);
     }
@@ -539,7 +540,7 @@ fn failed(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Failure {
         );
     }
     if error.is_parse() {
-        let text = format!("the answer is not HTTP: {error}");
+        let text = format!("invalid HTTP response: {error}");
         return Failure::down(ReasonCode::HttpProtocol, text);
     }
     let mut cause = error.source();
@@ -552,7 +553,7 @@ fn failed(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Failure {
         }
         cause = current.source();
     }
-    let text = format!("the exchange failed {doing}: {error}");
+    let text = format!("request failed {doing}: {error}");
     Failure::down(ReasonCode::HttpProtocol, text)
 }
 
@@ -561,9 +562,9 @@ fn http2(error: &h2::Error, doing: &str) -> String {
     let reason = error.reason();
     let reason = reason.as_ref().map_or("", h2::Reason::description);
     if error.is_remote() {
-        format!("the server broke off over HTTP/2 {doing}: {reason}")
+        format!("the server aborted the HTTP/2 request {doing}: {reason}")
     } else {
         let size = HEADERS_MAX / 1024;
-        format!("the answer breaks the rules of HTTP/2, or its headers are larger than {size} KiB")
+        format!("invalid HTTP/2 response, or its headers are larger than {size} KiB")
     }
 }

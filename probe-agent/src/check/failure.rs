@@ -52,9 +52,9 @@ const ENOBUFS: [i32; 2] = [105, 55];
 pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
     match error.raw_os_error() {
         Some(EMFILE | ENFILE) => {
-            let text = "the agent has no file descriptors left";
+            let text = "the agent ran out of file descriptors";
             let failure = Failure::ours(ReasonCode::AgentDescriptors, text);
-            Some(failure.with_hint("raise the limit of its process (LimitNOFILE, ulimit -n)"))
+            Some(failure.with_hint("raise the agent's open file limit (LimitNOFILE, ulimit -n)"))
         }
         Some(errno) if ENOBUFS.contains(&errno) => Some(no_memory()),
         _ if error.kind() == io::ErrorKind::OutOfMemory => Some(no_memory()),
@@ -63,9 +63,9 @@ pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
 }
 
 fn no_memory() -> Failure {
-    let text = "the agent's machine has no memory left for connections";
+    let text = "the agent's host ran out of memory for connections";
     Failure::ours(ReasonCode::AgentOverload, text)
-        .with_hint("give it more memory, or let the agent make fewer checks at once (--checks)")
+        .with_hint("add memory, or reduce the number of concurrent checks (--checks)")
 }
 
 /// What the routing table of this machine says. Passed in, so that tests ask no network.
@@ -127,18 +127,18 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         ),
         Kind::TimedOut => Failure::down(
             ReasonCode::Timeout,
-            format!("{shown} did not answer: connecting"),
+            format!("connection to {shown} timed out"),
         ),
         Kind::PermissionDenied => {
-            let text = format!("the agent's machine does not let it connect to {shown}");
+            let text = format!("the agent's host blocked the connection to {shown}");
             Failure::ours(ReasonCode::AgentRoute, text)
-                .with_hint("allow it in the firewall or the sandbox of the agent's machine")
+                .with_hint("allow the connection in the firewall or sandbox on the agent's host")
         }
         // The kernel says the same for want of ports and for want of an address to come from.
         Kind::AddrNotAvailable if routes.lead_to(address) => {
-            let text = format!("the agent has no local ports left towards {shown}");
+            let text = format!("the agent ran out of local ports for connections to {shown}");
             Failure::ours(ReasonCode::AgentPorts, text)
-                .with_hint("check less often, or widen net.ipv4.ip_local_port_range")
+                .with_hint("increase the check interval, or widen net.ipv4.ip_local_port_range")
         }
         Kind::AddrNotAvailable => no_route(family),
         Kind::NetworkUnreachable | Kind::NetworkDown
@@ -175,7 +175,7 @@ pub(super) fn broken(error: &io::Error, doing: &str) -> Failure {
         Kind::TimedOut => Failure::down(ReasonCode::Timeout, format!("connection lost {doing}")),
         _ => Failure::down(
             ReasonCode::HttpProtocol,
-            format!("connection broke {doing}: {}", plain(error)),
+            format!("connection failed {doing}: {}", plain(error)),
         ),
     }
 }

@@ -73,7 +73,7 @@ async fn connect(
     let stream = stream.await.map_err(|failure| {
         // gRPC has no STARTTLS.
         match failure.hint == PLAIN_FIRST {
-            true => failure.with_hint("if the server speaks no TLS, use --over-tls=false"),
+            true => failure.with_hint("if the server does not use TLS, set --over-tls=false"),
             false => failure,
         }
     })?;
@@ -150,7 +150,7 @@ fn request(spec: &GrpcSpec, user_agent: &str) -> Result<Request<Full<Bytes>>, Fa
         .body(Full::new(body.freeze()));
     // Hosts that are no part of a URL were refused with the monitor.
     request.map_err(|error| {
-        let text = format!("the request cannot be made: {error}");
+        let text = format!("cannot build the request: {error}");
         Failure::ours(ReasonCode::AgentCapability, text)
     })
 }
@@ -161,7 +161,7 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
     let kind = head.headers.get(CONTENT_TYPE).map(|kind| kind.as_bytes());
     let is_grpc = kind.is_some_and(|kind| kind.starts_with(b"application/grpc"));
     if !is_grpc {
-        let text = format!("the answer is not gRPC, but {}", head.status);
+        let text = format!("expected a gRPC response, got HTTP {}", head.status);
         return Err(Failure::down(ReasonCode::HttpProtocol, text).with_hint(check_port(spec)));
     }
     let body = Limited::new(body, ANSWER_MAX).collect().await;
@@ -170,24 +170,27 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
         // The only other one.
         None => {
             let size = ANSWER_MAX / 1024;
-            malformed(&format!("it is larger than {size} KiB"))
+            malformed(&format!("larger than {size} KiB"))
         }
     })?;
     // An answer without a message has its status in the head.
     let trailers = body.trailers().unwrap_or(&head.headers);
     let Some(status) = status(trailers) else {
-        return Err(malformed("it ends without a status"));
+        return Err(malformed("ended without a status"));
     };
     if status.code() != Code::Ok {
         return Err(refused(&status, spec));
     }
     let body = body.to_bytes();
     let Some((&[is_compressed, a, b, c, d], message)) = body.split_first_chunk::<PREFIX>() else {
-        return Err(malformed("it has no message"));
+        return Err(malformed("no message"));
     };
     let length = u32::from_be_bytes([a, b, c, d]);
     if is_compressed != 0 || usize::try_from(length) != Ok(message.len()) {
-        let text = format!("{length} bytes are announced, {} came", message.len());
+        let text = format!(
+            "declared message length is {length}, received {}",
+            message.len()
+        );
         return Err(malformed(&text));
     }
     let message = HealthCheckResponse::decode(message);
@@ -200,7 +203,7 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
                 service => service.to_owned(),
             };
             let text = format!("{what} is {}", status.as_str_name());
-            let hint = "the server says so itself: look at its log, and at what it depends on";
+            let hint = "the server reported this status; check its logs and its dependencies";
             Err(Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint))
         }
     }
@@ -224,11 +227,11 @@ fn refused(status: &Status, spec: &GrpcSpec) -> Failure {
     match status.code() {
         Code::Unimplemented => down(
             "the server has no health service (grpc.health.v1)".to_owned(),
-            "register one in the server, or watch its port with --tcp",
+            "register the health service in the server, or monitor the port with --tcp",
         ),
         Code::NotFound if !spec.service.is_empty() => down(
-            format!("the health service does not know {}", spec.service),
-            "write --service as the server registers it; without it the server as a whole is asked",
+            format!("the health service does not recognize {}", spec.service),
+            "set --service to the name that the server registers, or omit it to check the whole server",
         ),
         code => {
             let said = status
@@ -237,16 +240,16 @@ fn refused(status: &Status, spec: &GrpcSpec) -> Failure {
                 .map(|c| if c.is_control() { ' ' } else { c });
             let said: String = said.take(SHOWN_MAX).collect();
             let text = match said.trim() {
-                "" => format!("the health service answers {code:?}"),
-                said => format!("the health service answers {code:?}: {said}"),
+                "" => format!("the health service returned {code:?}"),
+                said => format!("the health service returned {code:?}: {said}"),
             };
-            down(text, "the server's log says more")
+            down(text, "check the server's logs")
         }
     }
 }
 
 fn malformed(why: &str) -> Failure {
-    let text = format!("the answer breaks the rules of gRPC: {why}");
+    let text = format!("invalid gRPC response: {why}");
     Failure::down(ReasonCode::HttpProtocol, text)
 }
 
@@ -262,9 +265,9 @@ fn broken(error: &hyper::Error, spec: &GrpcSpec, trace: &Trace) -> Failure {
 const fn check_port(spec: &GrpcSpec) -> &'static str {
     match spec.over_tls {
         true => {
-            "check that a gRPC server listens on this port; one that wants a certificate of its clients also closes: \
-             --client-cert"
+            "check that a gRPC server listens on this port; if it requires a client certificate, \
+             set --client-cert"
         }
-        false => "check that a gRPC server listens on this port; --over-tls asks over TLS",
+        false => "check that a gRPC server listens on this port; if it uses TLS, set --over-tls",
     }
 }

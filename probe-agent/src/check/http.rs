@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use vigilmon_common::assertion::{self, Answer, Needed, Verdict};
 use vigilmon_common::monitor::{HttpSpec, OwnCertificates};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_common::plural::counted;
 use vigilmon_common::redact;
 use vigilmon_common::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
@@ -58,7 +59,7 @@ async fn walk(
                 continue;
             }
             Err(Broken::WantsHttp1) => {
-                let text = "the server wants HTTP/1.1 and answers in HTTP/2";
+                let text = "the server requires HTTP/1.1 but responds with HTTP/2";
                 return Err(Failure::down(ReasonCode::HttpProtocol, text));
             }
             Err(Broken::Failed(failure)) => return Err(failure),
@@ -72,7 +73,7 @@ async fn walk(
             return Ok(page);
         };
         if trace.redirects.len() >= spec.follow_redirects as usize {
-            let text = format!("more than {} redirects", spec.follow_redirects);
+            let text = format!("more than {}", counted(spec.follow_redirects, "redirect"));
             return Err(Failure::down(ReasonCode::HttpRedirects, text));
         }
         cookies.take(&hop.url, &page.headers, SystemClock::shared().now());
@@ -245,7 +246,7 @@ fn judge(spec: &HttpSpec, page: &Page, took: Duration) -> (Verdict, String) {
 fn not_judged() -> Verdict {
     let reason = Reason::new(
         ReasonCode::AgentCapability,
-        "the answer could not be judged",
+        "the response could not be evaluated",
     );
     Verdict {
         outcome: Outcome::Inconclusive(reason),

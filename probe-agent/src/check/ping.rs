@@ -23,6 +23,7 @@ use vigilmon_common::duration;
 use vigilmon_common::monitor::PingSpec;
 use vigilmon_common::monitor::ping;
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::plural::counted;
 use vigilmon_common::result::Phases;
 use vigilmon_runtime::{clock, random};
 
@@ -54,7 +55,8 @@ impl Sockets {
     pub(super) fn open() -> Self {
         let open = |kind| {
             let client = Client::new(&Config::builder().kind(kind).build());
-            let refused = |error: &std::io::Error| debug!(?kind, %error, "no socket for pings");
+            let refused =
+                |error: &std::io::Error| debug!(?kind, %error, "cannot open an ICMP socket");
             client.inspect_err(refused).ok()
         };
         let sockets = Self {
@@ -64,7 +66,9 @@ impl Sockets {
             next: AtomicU16::new(0),
         };
         if !sockets.are_open() {
-            info!("no pings: neither net.ipv4.ping_group_range nor CAP_NET_RAW allows them");
+            info!(
+                "ping checks are disabled: they require net.ipv4.ping_group_range or CAP_NET_RAW"
+            );
         }
         sockets
     }
@@ -93,7 +97,7 @@ impl Sockets {
             return match pinger.ping(sequence, &PAYLOAD).await {
                 Ok((packet, took)) if is_reply(&packet) => Ok(took),
                 Ok(_) => {
-                    let text = format!("{ip} is unreachable, says a router");
+                    let text = format!("a router reported that {ip} is unreachable");
                     Err(Failure::down(ReasonCode::TcpUnreachable, text))
                 }
                 // 65,536 packets ago, one with this number was sent there, and its check still waits for it.
@@ -142,8 +146,8 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
     let late = || match (&round_trips[..], trace.address) {
         ([], None) => None,
         ([], Some(_)) => {
-            let (timeout, packets) = (duration::format(timeout), spec.packets);
-            let text = format!("timeout after {timeout} without a reply to {packets} packets");
+            let (timeout, packets) = (duration::format(timeout), counted(spec.packets, "packet"));
+            let text = format!("timeout after {timeout} without a reply to {packets}");
             Some(Err(Failure::down(ReasonCode::Timeout, text)))
         }
         ([_, ..], _) => Some(Ok(())),

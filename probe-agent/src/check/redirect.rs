@@ -72,7 +72,7 @@ impl Hop {
 
     fn target(&self, location: &str) -> Result<Url, Failure> {
         let nowhere = || {
-            let text = format!("redirect to `{}` leads nowhere", redact::url_like(location));
+            let text = format!("invalid redirect location `{}`", redact::url_like(location));
             Failure::down(ReasonCode::HttpRedirects, text)
         };
         let mut url = self.url.join(location).map_err(|_| nowhere())?;

@@ -43,10 +43,14 @@ pub fn read(given: &[Given<String>], problems: &mut Problems) -> Vec<HostPort> {
     let given = given.iter().filter(|one| !one.value.trim().is_empty());
     if let Some(Given { value: _, place }) = given.clone().nth(REFERENCES_MAX) {
         let message = format!(
-            "{} references are more than {REFERENCES_MAX}",
+            "too many reference targets ({}, limit {REFERENCES_MAX})",
             given.clone().count()
         );
-        problems.add(place.as_str(), message, "two or three are enough");
+        problems.add(
+            place.as_str(),
+            message,
+            "use fewer; two or three are enough",
+        );
     }
     given
         .filter_map(|one| HostPort::read(&one.place, &one.value, problems))
@@ -101,13 +105,13 @@ impl Path {
     fn blind(self) -> Reason {
         let private = if self.is_private() { "private " } else { "" };
         let which = match self {
-            Self::Dns => "reference given by name".to_owned(),
-            Self::Network { ipv6: false, .. } => format!("{private}IPv4 reference"),
-            Self::Network { ipv6: true, .. } => format!("{private}IPv6 reference"),
+            Self::Dns => "hostname reference target".to_owned(),
+            Self::Network { ipv6: false, .. } => format!("{private}IPv4 reference target"),
+            Self::Network { ipv6: true, .. } => format!("{private}IPv6 reference target"),
         };
         Reason::new(
             ReasonCode::AgentBlind,
-            format!("the agent is blind: no {which} answers"),
+            format!("the agent is blind: no {which} responds"),
         )
     }
 }
@@ -190,7 +194,7 @@ impl WithReferences {
             for path in blind {
                 if self.test(path).await != Reply::Silent {
                     self.tests().blind.remove(&path);
-                    tracing::info!(?path, "references answer again");
+                    tracing::info!(?path, "reference targets are reachable again");
                 }
             }
         }
@@ -215,7 +219,7 @@ impl WithReferences {
             checked.outcome = Outcome::Inconclusive(path.blind());
             if self.tests().blind.insert(path) {
                 let references: Vec<_> = self.references.iter().map(HostPort::to_string).collect();
-                tracing::warn!(reason = %path.blind(), ?references, "no reference answers");
+                tracing::warn!(reason = %path.blind(), ?references, "no reference target is reachable");
             }
         }
     }

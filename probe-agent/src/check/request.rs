@@ -130,6 +130,6 @@ fn value(text: &str) -> Result<HeaderValue, Failure> {
 
 /// Specifications are checked when they are made, so this says that ours was not strict enough.
 fn unsendable(what: &str) -> Failure {
-    let text = format!("the {what} cannot be sent over HTTP");
+    let text = format!("cannot send the request: invalid {what}");
     Failure::ours(ReasonCode::AgentCapability, text)
 }

@@ -57,8 +57,12 @@ impl Resolver {
         family: IpFamily,
         within: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
-        let name = Name::from_ascii(host)
-            .map_err(|_| Failure::down(ReasonCode::DnsFailure, format!("{host} is no name")))?;
+        let name = Name::from_ascii(host).map_err(|_| {
+            Failure::down(
+                ReasonCode::DnsFailure,
+                format!("{host} is not a valid hostname"),
+            )
+        })?;
         let names = self.system.names().await;
         let known = known_hosts(&names, &name, family);
         // A hosts file often names one family of this machine, and a server may listen on the other.
@@ -70,7 +74,7 @@ impl Resolver {
             return Ok(known);
         }
         if !names.has_servers() {
-            return Err(no_server("name server"));
+            return Err(no_server("DNS server"));
         }
         let names = &*names;
         let end = clock::by_timers() + within;
@@ -103,9 +107,9 @@ impl Resolver {
         let mut servers = names.addresses.iter().copied();
         let found = servers.find(|server| family.includes(server.ip()));
         found.ok_or_else(|| match family {
-            IpFamily::Any => no_server("name server"),
-            IpFamily::V4 => no_server("name server with an IPv4 address"),
-            IpFamily::V6 => no_server("name server with an IPv6 address"),
+            IpFamily::Any => no_server("DNS server"),
+            IpFamily::V4 => no_server("DNS server with an IPv4 address"),
+            IpFamily::V6 => no_server("DNS server with an IPv6 address"),
         })
     }
 
@@ -239,14 +243,13 @@ fn is_silence(error: &NetError) -> bool {
 }
 
 fn no_server(what: &str) -> Failure {
-    let text = format!("the agent's system has no {what} configured");
+    let text = format!("no {what} is configured on the agent's host");
     Failure::ours(ReasonCode::AgentResolver, text)
-        .with_hint("name one in /etc/resolv.conf on the agent's machine")
+        .with_hint("add one to /etc/resolv.conf on the agent's host")
 }
 
 /// What to do about a resolver that is of no use.
-pub(super) const RESOLVER: &str =
-    "look at the name servers in /etc/resolv.conf on the agent's machine";
+pub(super) const RESOLVER: &str = "check the DNS servers in /etc/resolv.conf on the agent's host";
 
 fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failure {
     if let NetError::Io(error) = error
@@ -260,7 +263,7 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
         }
         NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => Failure::ours(
             ReasonCode::AgentResolver,
-            "the agent's resolver refuses to answer",
+            "the agent's DNS resolver refused the query",
         )
         .with_hint(RESOLVER),
         NetError::Dns(DnsError::ResponseCode(code)) => Failure::down(
@@ -269,12 +272,12 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
         ),
         NetError::Dns(_) => no_address(host, family),
         _ if alive => {
-            let text = format!("{host} cannot be resolved: its name servers do not answer");
+            let text = format!("{host} cannot be resolved: its DNS servers did not respond");
             Failure::down(ReasonCode::DnsFailure, text)
         }
         _ => Failure::ours(
             ReasonCode::AgentResolver,
-            "the agent's resolver does not answer",
+            "the agent's DNS resolver did not respond",
         )
         .with_hint(RESOLVER),
     }

@@ -95,7 +95,7 @@ impl Question<'_> {
             && trace.phase() == Phase::FirstByte
             && self.waits_for_a_line()
         {
-            r"many servers wait for the end of a line: --send 'PING\r\n'"
+            r"many servers wait for a line ending; try --send 'PING\r\n'"
                 .clone_into(&mut seen.hint);
         }
         if let Some(seen) = checked.observation.as_mut().filter(|_| !answer.is_empty()) {
@@ -175,7 +175,7 @@ impl Question<'_> {
             if let Err(error) = sent.await
                 && self.expect.is_none()
             {
-                return Err(broken(&error, "while the text was sent"));
+                return Err(broken(&error, "while sending data"));
             }
         }
         let Some(expect) = self.expect.map(Escaped::as_bytes) else {
@@ -192,11 +192,11 @@ impl Question<'_> {
                 }
                 Ok(1..) => {}
                 Err(error) if before == 0 && error.kind() != io::ErrorKind::UnexpectedEof => {
-                    return Err(broken(&error, "before an answer"));
+                    return Err(broken(&error, "before a response was received"));
                 }
                 // Many servers end TLS without saying so.
                 Ok(0) | Err(_) if before == 0 => {
-                    let text = "the server closed the connection without an answer";
+                    let text = "the server closed the connection without a response";
                     return Err(Failure::down(ReasonCode::TcpExpect, text));
                 }
                 Ok(0) | Err(_) => {
@@ -224,7 +224,7 @@ impl Question<'_> {
         };
         let expected = self.expect.map_or(&[][..], Escaped::as_bytes);
         let (expected, answer) = (shown(expected), shown(answer));
-        let text = format!("no `{expected}` in the answer `{answer}` {within}");
+        let text = format!("`{expected}` not found {within}; received `{answer}`");
         Failure::down(ReasonCode::TcpExpect, text)
     }
 }

@@ -86,7 +86,7 @@ impl Tls {
         let certificates = native.iter().chain(&extra_roots).cloned().collect();
         roots.add_parsable_certificates(native);
         if roots.is_empty() {
-            warn!("the system has no certificate authorities; using those built in");
+            warn!("no system CA certificates found, using the built-in ones");
             roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
         }
         for root in extra_roots {
@@ -139,7 +139,7 @@ impl Tls {
         // Literal IPv6 addresses stand in brackets in URLs, but not in certificates.
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(bare.to_owned()).map_err(|_| {
-            let text = format!("{host} cannot be the name of a TLS server");
+            let text = format!("{host} is not a valid TLS server name");
             Failure::down(ReasonCode::TlsHandshake, text)
         })?;
         // Small records follow each other here; none is to wait for an acknowledgement.
@@ -227,7 +227,7 @@ impl Recorder {
 }
 
 fn not_its_key() -> rustls::Error {
-    rustls::Error::General("the server does not hold the key of its certificate".to_owned())
+    rustls::Error::General("the server's private key does not match its certificate".to_owned())
 }
 
 impl Trust {

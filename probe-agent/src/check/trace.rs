@@ -107,8 +107,8 @@ impl Trace {
         let (outcome, hint) = match (ran.paused, ran.done) {
             (Some(pause), _) => {
                 let pause = duration::rounded(pause);
-                let text = format!("the agent stood still for {pause} during the check");
-                let hint = "its machine was suspended, or has too little CPU";
+                let text = format!("the agent stalled for {pause} during the check");
+                let hint = "check whether the agent's host was suspended or is short of CPU";
                 let reason = Reason::new(ReasonCode::AgentOverload, text);
                 (Outcome::Inconclusive(reason), hint.to_owned())
             }
@@ -160,10 +160,10 @@ impl Trace {
     /// The outcome of a check that did not end in time.
     fn timed_out(&self, timeout: Duration) -> Outcome {
         let doing = match self.phase {
-            Phase::Dns => "resolving the name",
+            Phase::Dns => "resolving the hostname",
             Phase::Connect => "connecting",
-            Phase::Tls => "in the TLS handshake",
-            Phase::FirstByte => "waiting for the first byte of the answer",
+            Phase::Tls => "during the TLS handshake",
+            Phase::FirstByte => "waiting for the first byte of the response",
             Phase::Transfer => "reading the body",
         };
         let text = format!("timeout after {} {doing}", duration::format(timeout));

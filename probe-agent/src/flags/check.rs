@@ -84,10 +84,10 @@ pub(super) fn check(
 }
 
 fn check_coordinators(given: &[Given<String>], problems: &mut Problems) -> Option<Coordinators> {
-    let example = "write --coordinator https://coordinator.example.org:8441";
+    let example = "use --coordinator https://coordinator.example.org:8441";
     let mut refuse = |place: &str, error: &InvalidCoordinator| {
         let remedy = match error {
-            InvalidCoordinator::TooMuch(_) => "leave out path, query and user",
+            InvalidCoordinator::TooMuch(_) => "remove the path, query and credentials",
             InvalidCoordinator::None
             | InvalidCoordinator::NotAUrl(_)
             | InvalidCoordinator::NotHttps(_) => example,
@@ -108,14 +108,14 @@ fn check_coordinators(given: &[Given<String>], problems: &mut Problems) -> Optio
 
 fn check_region(given: Option<Given<String>>, problems: &mut Problems) -> Option<Region> {
     let Some(Given { value, place }) = given else {
-        let remedy = "write --region eu-west, the region of the agent's token";
-        problems.add("--region", "an agent votes for one region", remedy);
+        let remedy = "specify the region of the agent token, such as --region eu-west";
+        problems.add("--region", "a region is required", remedy);
         return None;
     };
     let refused = |error: InvalidName| {
         problems.add(
             place,
-            format!("`{value}` cannot be a region"),
+            format!("`{value}` is not a valid region"),
             error.to_string(),
         );
     };
@@ -134,8 +134,8 @@ fn check_name(
     let Some(Given { value, place }) = given.or(host) else {
         problems.add(
             "--name",
-            "the host name cannot be read",
-            "write --name eu-west-1",
+            "cannot read the hostname",
+            "specify a name, such as --name eu-west-1",
         );
         return None;
     };
@@ -143,7 +143,7 @@ fn check_name(
     let refused = |error: InvalidName| {
         problems.add(
             place,
-            format!("`{name}` cannot be a name"),
+            format!("`{name}` is not a valid name"),
             error.to_string(),
         );
     };
@@ -157,13 +157,13 @@ fn check_token(
     file: Option<Given<PathBuf>>,
     problems: &mut Problems,
 ) -> Option<Secret> {
-    let remedy = "make one with `vigilmon agent token add --region REGION`";
+    let remedy = "create one with `vigilmon agent token add --region REGION`";
     let flag = flag.clone().map(|path| Given::flag("--token-file", path));
     let given = match (flag, &around.token, file) {
         (Some(path), _, _) | (None, None, Some(path)) => read_token(path, problems)?,
         (None, Some(token), _) => Given::flag("VIGILMON_AGENT_TOKEN", token.clone()),
         (None, None, None) => {
-            let message = "an agent needs a token, here or in VIGILMON_AGENT_TOKEN";
+            let message = "an agent token is required, in a file or in VIGILMON_AGENT_TOKEN";
             problems.add("--token-file", message, remedy);
             return None;
         }
@@ -171,7 +171,7 @@ fn check_token(
     let token = text::value(&given.value).unwrap_or_default();
     if !token.starts_with("vta_") || !token.bytes().all(|b| b.is_ascii_graphic()) {
         // What was given is not shown: it may be a secret of another sort.
-        let message = "this is no agent token: those begin with vta_";
+        let message = "not a valid agent token (agent tokens start with vta_)";
         problems.add(given.place, message, remedy);
         return None;
     }
@@ -184,7 +184,11 @@ fn read_token(path: Given<PathBuf>, problems: &mut Problems) -> Option<Given<Str
         Ok(value) => Some(Given { value, place }),
         Err(error) => {
             let message = format!("cannot read {}: {error}", path.display());
-            problems.add(place, message, "give a file that holds the token");
+            problems.add(
+                place,
+                message,
+                "specify a file that contains the agent token",
+            );
             None
         }
     }
@@ -196,7 +200,8 @@ fn check_ca(given: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
         tls::certificates(&pem, &path.display().to_string())?;
         Ok(pem)
     });
-    let remedy = "give the coordinator's CA in PEM form, such as ca.pem of its data folder";
+    let remedy = "specify the coordinator's CA certificate in PEM format, such as ca.pem from \
+        its data directory";
     read.map_err(|error| problems.add(place, error.to_string(), remedy))
         .ok()
 }
@@ -208,8 +213,13 @@ fn check_allow(given: &[Given<String>], problems: &mut Problems) -> AddressPolic
         match parsed.or_else(|| text.parse().ok().map(|ip: IpAddr| ip.into())) {
             Some(net) => allow.push(net),
             None => {
-                let message = format!("`{text}` is not a range of addresses");
-                problems.add(place.as_str(), message, "write 10.0.0.0/8 or an address");
+                let message = format!("`{text}` is not a valid address range");
+                problems.add(
+                    place.as_str(),
+                    message,
+                    "use a CIDR range such as 10.0.0.0/8, or \
+                    an IP address",
+                );
             }
         }
     }
@@ -224,11 +234,11 @@ fn check_checks(given: Option<Given<String>>, problems: &mut Problems) -> Limits
     let checks = value.parse().ok();
     let checks = checks.filter(|checks| (1..=CHECKS_MAX).contains(checks));
     if checks.is_none() {
-        let message = format!("`{value}` is not a number of checks");
+        let message = format!("`{value}` is not a valid number of checks");
         problems.add(
             place,
             message,
-            format!("write a number from 1 to {CHECKS_MAX}"),
+            format!("use a number from 1 to {CHECKS_MAX}"),
         );
     }
     Limits {
@@ -240,8 +250,8 @@ fn check_checks(given: Option<Given<String>>, problems: &mut Problems) -> Limits
 fn check_listen(given: Given<String>, problems: &mut Problems) -> Option<SocketAddr> {
     let address = given.value.parse().ok();
     if address.is_none() {
-        let message = format!("`{}` is not an address to listen on", given.value);
-        let remedy = "write an IP address and a port, such as 127.0.0.1:9464";
+        let message = format!("`{}` is not a valid listen address", given.value);
+        let remedy = "use an IP address and a port, such as 127.0.0.1:9464";
         problems.add(given.place, message, remedy);
     }
     address
@@ -262,9 +272,9 @@ fn check_format(given: Option<Given<String>>, problems: &mut Problems) -> Format
         None | Some("text") => Format::Text,
         Some("json") => Format::Json,
         Some(other) => {
-            let message = format!("`{other}` is not a log format");
+            let message = format!("unknown log format `{other}`");
             let place = given.as_ref().map_or("", |given| given.place.as_str());
-            problems.add(place, message, "write text or json");
+            problems.add(place, message, "use text or json");
             Format::Text
         }
     }

@@ -24,13 +24,13 @@ const PONG_WITHIN: Duration = Duration::from_secs(10);
 const MESSAGE_MAX: usize = 4 * 1024 * 1024;
 
 /// What to do about a certificate of an authority that is not trusted.
-const CA_REMEDY: &str = "give --ca-file the `ca.pem` of the coordinator's data folder";
+const CA_REMEDY: &str = "set --ca-file to `ca.pem` from the coordinator's data directory";
 
 /// What cannot be used to reach a coordinator.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidLink {
     /// The token has characters that cannot be sent.
-    #[error("the agent token has characters that a token never has; copy it again")]
+    #[error("the agent token contains invalid characters; copy it again")]
     Token,
     /// The authorities or the address cannot be used.
     #[error("cannot use TLS with {url}: {error}")]
@@ -97,7 +97,7 @@ impl Road {
     pub(crate) async fn open(&self) -> Result<AgentServiceClient<Channel>, String> {
         let channel = tokio::time::timeout(CONNECT_WITHIN, self.endpoint.connect())
             .await
-            .map_err(|_| format!("no connection within {} s", CONNECT_WITHIN.as_secs()))?
+            .map_err(|_| format!("connection timed out after {}s", CONNECT_WITHIN.as_secs()))?
             .map_err(|error| why(&error))?;
         Ok(AgentServiceClient::new(channel)
             .max_decoding_message_size(MESSAGE_MAX)
@@ -143,12 +143,15 @@ fn endpoint(url: &Url, ca: Option<&[u8]>) -> Result<Endpoint, InvalidLink> {
 fn why(error: &(dyn std::error::Error + 'static)) -> String {
     match tls::refused_name(error) {
         Some(name) => format!(
-            "the coordinator's certificate does not name {name}; {}",
+            "the coordinator's certificate is not valid for {name}; {}",
             tls::NAME_REMEDY
         ),
-        None if tls::is_plain(error) => format!("no TLS is spoken there; {}", tls::PLAIN_REMEDY),
+        None if tls::is_plain(error) => format!(
+            "the server does not use TLS on this port; {}",
+            tls::PLAIN_REMEDY
+        ),
         None if tls::is_of_unknown_authority(error) => format!(
-            "no authority that is trusted here made the coordinator's certificate ({}); {CA_REMEDY}",
+            "the coordinator's certificate is not signed by a trusted CA ({}); {CA_REMEDY}",
             innermost(error)
         ),
         None => innermost(error),
@@ -163,7 +166,7 @@ fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     }
     match error.downcast_ref::<io::Error>().map(io::Error::kind) {
         Some(io::ErrorKind::TimedOut) => {
-            format!("no connection within {} s", ACCEPT_WITHIN.as_secs())
+            format!("connection timed out after {}s", ACCEPT_WITHIN.as_secs())
         }
         _ => error.to_string(),
     }

@@ -68,7 +68,7 @@ async fn a_coordinator_that_is_away_is_soon_given_up_for_another_attempt() {
     let urls = [format!("https://127.0.0.1:{port}")];
     let mut dialer = Dialer::new(&options(&urls, own.cert.pem().as_bytes(), TOKEN)).unwrap();
     let open = dialer.next().open().await;
-    assert_eq!(open.unwrap_err(), "no connection within 2 s");
+    assert_eq!(open.unwrap_err(), "connection timed out after 2s");
 }
 
 #[tokio::test]
@@ -78,7 +78,7 @@ async fn a_coordinator_of_a_strange_authority_is_not_spoken_to() {
     let mut dialer = Dialer::new(&options(&[fake.url()], &stranger.ca, TOKEN)).unwrap();
     let error = dialer.next().open().await.unwrap_err();
     assert!(error.contains("certificate"), "{error}");
-    assert!(error.contains("--ca-file the `ca.pem`"), "{error}");
+    assert!(error.contains("--ca-file to `ca.pem`"), "{error}");
 }
 
 #[tokio::test]
@@ -99,7 +99,7 @@ async fn a_port_without_tls_is_told_with_the_right_one() {
     let (error, ()) = tokio::join!(road.open(), page);
     let error = error.unwrap_err();
     assert!(
-        error.contains("no TLS is spoken there") && error.contains("8441"),
+        error.contains("the server does not use TLS on this port") && error.contains("8441"),
         "{error}"
     );
 }
@@ -110,7 +110,7 @@ async fn a_coordinator_that_is_called_by_a_name_it_does_not_have_is_told_with_th
     let by_address = fake.url().replace("localhost", "127.0.0.1");
     let mut dialer = Dialer::new(&options(&[by_address], &fake.ca, TOKEN)).unwrap();
     let error = dialer.next().open().await.unwrap_err();
-    assert!(error.contains("does not name 127.0.0.1"), "{error}");
+    assert!(error.contains("is not valid for 127.0.0.1"), "{error}");
     assert!(error.contains("VIGILMON_GRPC_NAMES"), "{error}");
 }
 

@@ -62,7 +62,10 @@ impl<P: Probe> Runner<P> {
                 Effect::Start(run, ticket) => self.start(run, ticket, now),
                 Effect::Overloaded(run) => {
                     let waited = run.lateness.as_millis();
-                    let text = format!("no room for this check within {waited} ms");
+                    let text = format!(
+                        "the agent is overloaded: the check could not start \
+                        within {waited}ms"
+                    );
                     let reason = Reason::new(ReasonCode::AgentOverload, text);
                     let checked = Checked::bare(Outcome::Inconclusive(reason));
                     self.tell(&run, now.wall, Duration::ZERO, checked);
@@ -139,10 +142,10 @@ impl<P: Probe> Runner<P> {
         };
         let made = ended.map(|(_, made)| made).unwrap_or_else(|error| {
             let text = if error.is_cancelled() {
-                "the check did not end"
+                "the check did not finish and was aborted"
             } else {
-                error!(monitor = %underway.run.monitor, "a check broke");
-                "the check broke"
+                error!(monitor = %underway.run.monitor, "check failed with an internal error");
+                "the check failed with an internal error"
             };
             let now = self.clock.now().monotonic;
             Made {

@@ -28,7 +28,7 @@ impl<P: Probe> Runner<P> {
     fn perform(&mut self, effect: Effect) {
         match effect {
             Effect::Connect => self.connect(),
-            Effect::Disconnect => self.lost(false, "the session was given up"),
+            Effect::Disconnect => self.lost(false, "the agent closed the session"),
             Effect::Send(message) => self.send(message),
             Effect::Apply(change) => self.put_in_force(change),
             Effect::Run(run) => self.run_now(*run),
@@ -89,7 +89,7 @@ impl<P: Probe> Runner<P> {
         };
         let sent = self.clock.now().wall;
         if connection.send(agent_message_to_wire(&message, sent)) == Err(Jammed) {
-            self.lost(false, "the stream does not keep up");
+            self.lost(false, "the send queue to the coordinator is full");
         }
     }
 
@@ -112,7 +112,7 @@ impl<P: Probe> Runner<P> {
         if let Some(position) = change.position {
             self.session(agent::Input::Applied { position, rejects });
         } else {
-            warn!("assignment lapsed, nothing is checked");
+            warn!("monitor assignments expired, all checks stopped");
         }
     }
 
@@ -135,7 +135,7 @@ impl<P: Probe> Runner<P> {
 
     fn leave(&mut self, why: Leave) {
         match why {
-            Leave::Drain => info!("coordinator drains"),
+            Leave::Drain => info!("coordinator is draining"),
             Leave::Replaced => warn!("replaced by a newer process of the same agent"),
             Leave::Revoked => warn!("the agent token was revoked"),
         }

@@ -193,7 +193,10 @@ async fn a_check_that_does_not_end_is_the_agents_fault() {
     session.assign(vec![hanging.into()]).await;
     let result = session.result().await;
     assert_eq!(result.outcome, i32::from(v1::Outcome::Inconclusive));
-    assert_eq!(result.reason.unwrap().text, "the check did not end");
+    assert_eq!(
+        result.reason.unwrap().text,
+        "the check did not finish and was aborted"
+    );
     session.ack(1).await;
     assert!(agent.stop().await);
 }

@@ -97,8 +97,9 @@ pub fn edited(
             _ => continue,
         };
         if lacks {
-            let message = format!("`update_mask` names `{path}`, which lacks a schedule");
-            problems.add(field, message, "give `every` or `cron`");
+            let message =
+                format!("`update_mask` includes `{path}`, but the request has no such schedule");
+            problems.add(field, message, "specify `every` or `cron`");
         }
     }
     let name = text(&after.name).unwrap_or(before.name);

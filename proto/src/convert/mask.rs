@@ -47,8 +47,8 @@ pub(super) fn merge<M: Message + Default>(
         if !is_ours || !copy(path, &given, &mut merged) {
             let path = cut((*path).to_owned(), 60);
             let object = merged.descriptor().name().to_lowercase();
-            let message = format!("`{path}` is no field of a {object}");
-            let remedy = "name `name`, `spec`, or fields of `spec`";
+            let message = format!("unknown {object} field `{path}`");
+            let remedy = "use `name`, `spec` or fields of `spec`";
             problems.add("update_mask", message, remedy);
         }
     }

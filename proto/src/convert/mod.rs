@@ -59,7 +59,7 @@ impl InvalidMessage {
         Self::new(
             message,
             field,
-            format!("this version does not know the value {value}"),
+            format!("this version does not support the value {value}"),
         )
     }
 
@@ -77,7 +77,7 @@ pub(crate) fn id16(
     bytes: &[u8],
 ) -> Result<[u8; 16], InvalidMessage> {
     bytes.try_into().map_err(|_| {
-        let problem = format!("must be 16 bytes, has {}", bytes.len());
+        let problem = format!("must be 16 bytes, got {}", bytes.len());
         InvalidMessage::new(message, field, problem)
     })
 }

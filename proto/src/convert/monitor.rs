@@ -221,8 +221,8 @@ pub fn severity_from_wire(field: &str, wire: i32, problems: &mut Problems) -> Op
         Ok(v1::Severity::Warning) => Severity::Warning,
         Ok(v1::Severity::Critical) => Severity::Critical,
         Err(_) => {
-            let message = format!("this version does not know the value {wire}");
-            problems.add(field, message, "give critical, warning or info");
+            let message = format!("this version does not support the value {wire}");
+            problems.add(field, message, "use critical, warning or info");
             return None;
         }
     };

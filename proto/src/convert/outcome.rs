@@ -56,7 +56,7 @@ pub fn kind_from_wire(message: &'static str, outcome: i32) -> Result<OutcomeKind
         Ok(v1::Outcome::Inconclusive) => Ok(OutcomeKind::Inconclusive),
         Ok(v1::Outcome::Unspecified) => Err(InvalidMessage::absent(message, "outcome")),
         Err(_) => {
-            let problem = format!("{outcome} is no outcome that this version knows");
+            let problem = format!("this version does not support the outcome {outcome}");
             Err(InvalidMessage::new(message, "outcome", problem))
         }
     }
@@ -88,7 +88,7 @@ impl TryFrom<v1::Reason> for Reason {
     fn try_from(wire: v1::Reason) -> Result<Self, InvalidMessage> {
         let code = wire.code.parse().map_err(|_| {
             let shown = cut(wire.code.clone(), REASON_TEXT_MAX);
-            let problem = format!("`{shown}` is no reason code that this version knows");
+            let problem = format!("this version does not support the reason code `{shown}`");
             InvalidMessage::new("Reason", "code", problem)
         })?;
         let mut reason = Self::new(code, wire.text);
@@ -158,5 +158,5 @@ fn lines(lines: Vec<String>) -> Vec<String> {
 fn status_code(message: &'static str, code: Option<u32>) -> Result<Option<u16>, InvalidMessage> {
     code.map(u16::try_from)
         .transpose()
-        .map_err(|_| InvalidMessage::new(message, "status_code", "no HTTP status is above 65535"))
+        .map_err(|_| InvalidMessage::new(message, "status_code", "must not exceed 65535"))
 }

@@ -115,21 +115,21 @@ impl TryFrom<v1::SummaryEntry> for SummaryEntry {
             return Err(InvalidMessage::new(
                 NAME,
                 "outcome",
-                "an inconclusive result is no vote",
+                "an inconclusive result cannot be a vote",
             ));
         }
         if wire.run_length == 0 {
             return Err(InvalidMessage::new(
                 NAME,
                 "run_length",
-                "a run has at least one result",
+                "a run must have at least one result",
             ));
         }
         if wire.run_age_ms < wire.age_ms {
             return Err(InvalidMessage::new(
                 NAME,
                 "run_age_ms",
-                "a run starts before its end",
+                "a run must not start after its end",
             ));
         }
         Ok(Self {

@@ -98,8 +98,8 @@ pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
         {
             Some(scope) => scopes.push(scope.to_string()),
             None => {
-                let message = format!("this version does not know the value {one}");
-                problems.add("scope", message, "give global or regional");
+                let message = format!("this version does not support the value {one}");
+                problems.add("scope", message, "use global or regional");
             }
         }
     }
@@ -122,7 +122,7 @@ pub(super) fn severities(wire: &[i32], problems: &mut Problems) -> Vec<String> {
     for one in wire {
         match severity_from_wire("severity", *one, problems) {
             Some(word) => severity.push(word),
-            None if *one == 0 => problems.add("severity", "an empty value", "leave it out"),
+            None if *one == 0 => problems.add("severity", "contains an empty value", "remove it"),
             None => {}
         }
     }
@@ -133,7 +133,11 @@ fn steps(wire: Vec<v1::RouteStep>, problems: &mut Problems) -> Vec<StepDraft> {
     let mut step = |step: v1::RouteStep| {
         let after = step.after.as_ref().and_then(span);
         if after.is_none() {
-            problems.add("then", "a step without a time", "give `after`, such as 5m");
+            problems.add(
+                "then",
+                "an escalation step has no delay",
+                "specify `after`, such as 5m",
+            );
         }
         StepDraft {
             after: after.unwrap_or_default(),

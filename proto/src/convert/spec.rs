@@ -175,7 +175,11 @@ pub(super) fn http_draft_from_wire(wire: &v1::HttpSpec, problems: &mut Problems)
         insecure: Some(wire.insecure),
         basic: wire.basic.as_ref().map(|basic| {
             if basic.user.contains(':') {
-                problems.add("basic", "a user with `:`", "HTTP has no way to send it");
+                problems.add(
+                    "basic",
+                    "the username contains `:`",
+                    "use a username without `:`, which HTTP Basic authentication does not allow",
+                );
             }
             format!("{}:{}", basic.user, basic.password).into()
         }),
@@ -202,8 +206,8 @@ pub(super) fn keep_secrets(
             // The rest of it was changed: nobody can say what the hidden part would be then.
             None => problems.add(
                 "url",
-                "`…` stands for a value that is not stored for this URL",
-                "type the value again",
+                "`…` is a placeholder, but no value is stored for this URL",
+                "enter the value again",
             ),
         }
     }
@@ -245,8 +249,8 @@ pub(super) fn keep_secrets(
 }
 
 fn unknown(field: &str, problems: &mut Problems) {
-    let message = "`…` stands for a value that is not stored";
-    problems.add(field, message, "give the value");
+    let message = "`…` is a placeholder, but no value is stored";
+    problems.add(field, message, "enter the actual value");
 }
 
 /// Puts `…` in place of a secret, where there is one.
@@ -295,8 +299,8 @@ fn ip_from_wire(wire: i32, problems: &mut Problems) -> Option<String> {
         Ok(v1::IpVersion::IpVersion4) => Some(IpFamily::V4.as_str().to_owned()),
         Ok(v1::IpVersion::IpVersion6) => Some(IpFamily::V6.as_str().to_owned()),
         Err(_) => {
-            let message = format!("this version does not know the value {wire}");
-            problems.add("ip", message, "leave it out, or give 4 or 6");
+            let message = format!("this version does not support the value {wire}");
+            problems.add("ip", message, "use 4 or 6, or omit it");
             None
         }
     }
@@ -324,7 +328,7 @@ pub(crate) fn optional_span(
     if good.is_none() {
         problems.add(
             field,
-            "a duration below zero or with broken nanoseconds",
+            "the duration is negative or has invalid nanoseconds",
             "",
         );
     }
@@ -353,8 +357,8 @@ fn headers(field: &str, wire: &[v1::Header], problems: &mut Problems) -> Option<
     if wire.iter().any(|header| header.name.contains(':')) {
         problems.add(
             field,
-            "a header's name with `:`",
-            "the value has a field of its own",
+            "a header name contains `:`",
+            "put the header value in the `value` field",
         );
     }
     let lines = wire

@@ -17,8 +17,8 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
         Ok(v1::Language::Unspecified) => "",
         Ok(known) => Language::from(known).as_str(),
         Err(_) => {
-            let message = format!("this version does not know the value {}", wire.language);
-            problems.add("language", message, "leave it out");
+            let message = format!("this version does not support the value {}", wire.language);
+            problems.add("language", message, "omit it");
             ""
         }
     };

@@ -44,17 +44,18 @@ pub static CHANNEL: Table<v1::Channel> = Table {
     what: "a channel",
     keys: &[
         name(),
-        key("slack", Kind(&SLACK, kind!(Slack)), "A Slack incoming webhook, or a service that takes the same"),
+        key("slack", Kind(&SLACK, kind!(Slack)), "A Slack incoming webhook, or a compatible service"),
         key("discord", Kind(&DISCORD, kind!(Discord)), "A Discord webhook"),
         service!(pagerduty::PAGERDUTY, "a PagerDuty channel", [0, 1]),
         service!(telegram::TELEGRAM, "a Telegram channel", [0, 1, 2]),
         service!(teams::TEAMS, "a Teams channel", [0, 1]),
         service!(ntfy::NTFY, "an ntfy channel", [0]),
-        key("webhook", Kind(&WEBHOOK, kind!(Webhook)), "Standard Webhooks"),
-        key("email", Kind(&EMAIL, kind!(Email)), "Mail by the operator's relay"),
-        key("inbox", Kind(&INBOX, kind!(Inbox)), "The inbox of the demonstration; only kept, never made"),
-        key("fallback", Text(field!(v1::Channel, fallback)), "The channel that gets what this one cannot deliver")
-            .flag("--fallback <CHANNEL>", "The channel that gets a copy of what this one cannot deliver"),
+        key("webhook", Kind(&WEBHOOK, kind!(Webhook)), "An HTTP endpoint that receives signed Standard Webhooks requests"),
+        key("email", Kind(&EMAIL, kind!(Email)), "Email through the coordinator's SMTP server"),
+        key("inbox", Kind(&INBOX, kind!(Inbox)), "The inbox of the demo; an existing one is kept, but none can be created"),
+        key("fallback", Text(field!(v1::Channel, fallback)),
+            "Channel that receives a copy of the notifications that this channel cannot deliver")
+            .flag("--fallback <CHANNEL>"),
     ],
     one_of: Some(OneOf::kind(&["slack", "discord", "pagerduty", "telegram", "teams", "ntfy", "webhook", "email", "inbox"])),
 };
@@ -82,17 +83,17 @@ pub static DISCORD: Table<v1::Channel> = Table {
 /// The kind `webhook` of a channel.
 #[rustfmt::skip] // a row or two a key
 pub static WEBHOOK: Table<v1::Channel> = Table {
-    what: "a webhook",
+    what: "a webhook channel",
     keys: &[
-        key("url", Secret(kind!(Webhook, "webhook", url)), "An http or https URL").needed()
-            .flag("--webhook <URL>", "Standard Webhooks are sent to this URL; @FILE or env:NAME"),
-        key("secret", Secret(kind!(Webhook, "webhook", secret)),
-            "The signing secret, whsec_…; one is made when there is none")
-            .flag("--secret <whsec_…>", "The webhook's signing secret, whsec_…; made when absent; @FILE or env:NAME"),
-        key("template", SecretBody(kind!(Webhook, "webhook", template)), "A minijinja template that makes the body")
-            .flag("--template <@FILE>", "A minijinja template that makes the webhook's body"),
-        key("header", RequestHeaders(kind!(Webhook, "webhook", headers)), "Further headers")
-            .flag("--header <K: V>", "A further header of the webhook; the value may be @FILE or env:NAME"),
+        key("url", Secret(kind!(Webhook, "webhook", url)), "HTTP or HTTPS URL of the endpoint").needed()
+            .flag_with_help("--webhook <URL>", "URL that receives signed webhooks; accepts @FILE or env:NAME"),
+        key("secret", Secret(kind!(Webhook, "webhook", secret)), "Signing secret, starting with whsec_")
+            .default_text("generated")
+            .flag_with_help("--secret <whsec_…>", "Signing secret; accepts @FILE or env:NAME"),
+        key("template", SecretBody(kind!(Webhook, "webhook", template)), "MiniJinja template for the request body")
+            .flag("--template <@FILE>"),
+        key("header", RequestHeaders(kind!(Webhook, "webhook", headers)), "Additional request headers")
+            .flag_with_help("--header <K: V>", "Additional request header; the value accepts @FILE or env:NAME"),
     ],
     one_of: None,
 };
@@ -102,8 +103,8 @@ pub static WEBHOOK: Table<v1::Channel> = Table {
 pub static EMAIL: Table<v1::Channel> = Table {
     what: "an email channel",
     keys: &[
-        key("to", Names(kind!(Email, "email", to)), "Addresses").needed()
-            .flag("--email <ADDR[,ADDR]>", "Mail goes to these addresses"),
+        key("to", Names(kind!(Email, "email", to)), "Recipient email addresses").needed()
+            .flag("--email <ADDR[,ADDR]>"),
     ],
     one_of: None,
 };
@@ -119,8 +120,9 @@ static INBOX: Table<v1::Channel> = Table {
 pub static REGION: Table<v1::Region> = Table {
     what: "a region",
     keys: &[
-        key("name", Name, "Its id, such as us-east").needed(),
-        key("display_name", Text(field!(v1::Region, display_name)), "Its name for people; by default made of the id"),
+        key("name", Name, "Region ID, such as us-east").needed(),
+        key("display_name", Text(field!(v1::Region, display_name)), "Name shown in notifications and on pages")
+            .default_text("derived from the ID, such as US-East"),
     ],
     one_of: None,
 };
@@ -131,7 +133,8 @@ const fn setting(setting: &Setting, field: Field<v1::Channel, String>) -> Key<v1
     } else {
         Text(field)
     };
-    let mut key = key(setting.name, value, setting.help).flag(setting.flag, setting.flag_help);
+    let mut key =
+        key(setting.name, value, setting.help).flag_with_help(setting.flag, setting.flag_help);
     key.required = setting.is_required;
     // The numbers of Telegram's groups are negative.
     if setting.is_secret {

@@ -25,41 +25,40 @@ pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
     what: "a heartbeat",
     keys: &[
         name(),
-        key("every", Duration(EVERY), "The job pings at least this often, such as 25h")
-            .flag("--every <DURATION>", "A ping at least this often, such as 25h"),
+        key("every", Duration(EVERY), "Maximum time between pings, 1s to 400d").also("interval")
+            .flag("--every <DURATION>"),
         key("cron", Text(cron!(expression)),
-            "The job runs at these times: minute hour day-of-month month day-of-week, or @daily and the like")
-            .flag("--cron <EXPRESSION>", "A ping at each of these times, such as '0 2 * * *': \
-                minute hour day-of-month month day-of-week; or a name such as @daily"),
-        key("tz", TimeZone(cron!(time_zone)), "The time zone of cron, such as Europe/Berlin; default UTC")
+            "Cron schedule of the job: five fields (minute, hour, day of month, month, day of week), \
+            or a name such as @daily")
+            .flag("--cron <EXPRESSION>"),
+        key("tz", TimeZone(cron!(time_zone)), "IANA time zone of the cron schedule, such as Europe/Berlin")
             .default(|_| TIME_ZONE_DEFAULT)
-            .flag("--tz <ZONE>", "The time zone of --cron, such as Europe/Berlin; UTC when absent"),
-        key("grace", Duration(spec!(grace)), "How much later a ping may come; default 0s with every, 10m with cron")
+            .flag("--tz <ZONE>"),
+        key("grace", Duration(spec!(grace)), "Grace period: how late a ping may be before an incident opens")
             .default(|spec| if matches!(spec.schedule, Some(Schedule::Cron(_))) { "10m" } else { "0s" })
-            .flag("--grace <DURATION>", "How much later a ping may come; 0s with --every, 10m with --cron when absent"),
+            .default_text("0s with an interval, 10m with a cron schedule")
+            .flag("--grace <DURATION>"),
         key("max_run", Duration(spec!(max_run)),
-            "How long a run may take from its start ping to its end; by default as long as it likes")
+            "Maximum duration of a run, from its start ping to its final ping; 0s means no limit")
             .default(|_| "0s")
-            .flag("--max-run <DURATION>",
-                "How long a run may take from its start ping to its end; 0s: as long as it likes"),
+            .flag("--max-run <DURATION>"),
         key("alarm_before_first_ping", Truth(spec!(alarm_before_first_ping)),
-            "Silence alarms although it was never pinged")
-            .flag("--alarm-before-first-ping <BOOL>",
-                "Silence alarms although it was never pinged; =false: it does not"),
-        key("post_only", Truth(spec!(post_only)), "Only POST counts as a ping")
-            .flag("--post-only <BOOL>", "Only POST counts as a ping; =false: GET, HEAD and PUT too"),
-        key("severity", Word(&SEVERITIES, spec!(severity)), "How bad it is when a ping is missing; default critical")
+            "Open an incident for a missed ping even if the job has never pinged")
+            .flag("--alarm-before-first-ping <BOOL>"),
+        key("post_only", Truth(spec!(post_only)), "Accept only POST requests as pings, not GET, HEAD or PUT")
+            .flag("--post-only <BOOL>"),
+        key("severity", Word(&SEVERITIES, spec!(severity)), "Incident severity: critical, warning or info")
             .default(|_| "critical")
-            .flag("--severity <WORD>", "critical, warning or info"),
-        key("labels", Labels(spec!(labels)), "Labels").also("label")
-            .flag("--label <K=V>", "A label, key=value; may be repeated"),
-        key("notify", Names(spec!(notify)), "Channels beside those that routes pick")
-            .flag("--notify <CHANNEL>", "Channels beside those that routes pick, with commas between"),
+            .flag("--severity <SEVERITY>"),
+        key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
+            .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
+        key("notify", Names(spec!(notify)), "Channels to notify in addition to those that routes select")
+            .flag("--notify <CHANNEL>"),
     ],
     one_of: Some(OneOf {
         keys: &["every", "cron"],
         noun: "schedule",
-        remedy: "leave one of them out",
+        remedy: "remove one of them",
         parts: &[("tz", "cron")],
     }),
 };

@@ -26,12 +26,12 @@ pub use status_page::STATUS_PAGE;
 
 /// The lists of a configuration file, and what each of them is.
 pub const LISTS: [(&str, &str); 6] = [
-    ("regions", "Regions that agents vote for"),
-    ("channels", "Where messages go"),
-    ("routes", "Which messages go where"),
-    ("monitors", "What is watched"),
-    ("heartbeats", "Jobs that must ping"),
-    ("status_pages", "Pages for everybody"),
+    ("regions", "Regions from which agents run checks"),
+    ("channels", "Notification channels"),
+    ("routes", "Rules that send notifications to channels"),
+    ("monitors", "Targets that agents check"),
+    ("heartbeats", "Jobs that report to a ping URL"),
+    ("status_pages", "Public status pages"),
 ];
 
 /// A map with known keys, which sets fields of the message `M`.
@@ -48,7 +48,7 @@ pub struct Table<M: 'static> {
 pub struct OneOf {
     /// Their names.
     pub keys: &'static [&'static str],
-    /// What each of them is: `kind`.
+    /// What each of them is: `type`.
     pub noun: &'static str,
     /// What to do where two are given.
     pub remedy: &'static str,
@@ -61,8 +61,8 @@ impl OneOf {
     const fn kind(keys: &'static [&'static str]) -> Self {
         Self {
             keys,
-            noun: "kind",
-            remedy: "split it in two",
+            noun: "type",
+            remedy: "define a separate entry for each",
             parts: &[],
         }
     }
@@ -78,12 +78,14 @@ pub struct Key<M: 'static> {
     pub value: ValueType<M>,
     /// Whether an object without it is refused.
     pub required: bool,
-    /// What it says, for editors.
+    /// Its description in the reference, the JSON Schema and forms.
     pub help: &'static str,
     /// The flag that sets the same.
     pub flag: Option<Flag>,
     /// What `export` leaves out, since it is so without being said.
     pub default: fn(&M) -> &'static str,
+    /// The documented default, if it differs from `default`.
+    default_text: Option<&'static str>,
 }
 
 /// A flag that sets the same as its key.
@@ -226,6 +228,14 @@ impl<M: 'static> Table<M> {
         }
     }
 
+    /// What it describes, without the article: `monitor`.
+    #[must_use]
+    pub fn noun(&self) -> &'static str {
+        self.what
+            .split_once(' ')
+            .map_or(self.what, |(_, noun)| noun)
+    }
+
     /// The names of all keys.
     #[must_use]
     pub fn names(&self) -> Vec<&'static str> {
@@ -275,13 +285,23 @@ const fn key<M: 'static>(name: &'static str, value: ValueType<M>, help: &'static
         help,
         flag: None,
         default: |_| "",
+        default_text: None,
     }
 }
 
 /// The name of a channel, a route, a monitor or a heartbeat.
 const fn name<M: 'static>() -> Key<M> {
-    let help = "1 to 100 letters and digits of any script, space . _ -";
+    let help = "Unique name: 1 to 100 letters, digits, spaces, dots, underscores and hyphens";
     key("name", ValueType::Name, help).needed()
+}
+
+impl<M: Default + 'static> Key<M> {
+    /// The default as help and the reference show it, if there is one.
+    #[must_use]
+    pub fn documented_default(&self) -> Option<&'static str> {
+        let omitted = || Some((self.default)(&M::default())).filter(|text| !text.is_empty());
+        self.default_text.or_else(omitted)
+    }
 }
 
 impl<M: 'static> Key<M> {
@@ -300,7 +320,19 @@ impl<M: 'static> Key<M> {
         self
     }
 
-    const fn flag(mut self, usage: &'static str, help: &'static str) -> Self {
+    /// Documents a default that `export` writes out or that depends on other keys.
+    const fn default_text(mut self, text: &'static str) -> Self {
+        self.default_text = Some(text);
+        self
+    }
+
+    /// Adds a flag with the same help as the key.
+    const fn flag(self, usage: &'static str) -> Self {
+        let help = self.help;
+        self.flag_with_help(usage, help)
+    }
+
+    const fn flag_with_help(mut self, usage: &'static str, help: &'static str) -> Self {
         self.flag = Some(Flag {
             usage,
             help,
@@ -373,13 +405,13 @@ mod tests {
     fn who_has_no_flags_reads_of_keys() {
         for (said, read) in [
             (
-                "write --json '$.a == 1' instead",
-                "write json '$.a == 1' instead",
+                "use --json '$.a == 1' instead",
+                "use json '$.a == 1' instead",
             ),
             ("add --connect-to 10.0.0.1", "add connect_to 10.0.0.1"),
             (
-                "`--slack URL`, in files `slack:`",
-                "`slack URL`, in files `slack:`",
+                "`--slack URL`, or `slack:` in a configuration file",
+                "`slack URL`, or `slack:` in a configuration file",
             ),
             (
                 "start it with --allow-net 10.0.0.0/8",

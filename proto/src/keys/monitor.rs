@@ -44,39 +44,42 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
     what: "a monitor",
     keys: &[
         name(),
-        key("http", Kind(&HTTP, case!(v1::MonitorSpec, kind: MonitorKind::Http)), "An HTTP or HTTPS request"),
-        key("tcp", Kind(&TCP, kind!(Tcp)), "A connection to a port, or a text that the server answers"),
-        key("tls", Kind(&TLS, kind!(Tls)), "A TLS handshake: certificate, name, dates"),
-        key("ping", Kind(&PING, kind!(Ping)), "Echo requests to a host"),
-        key("dns", Kind(&DNS, kind!(Dns)), "A question to a name server"),
-        key("grpc", Kind(&GRPC, kind!(Grpc)), "A question by gRPC's health checking protocol"),
-        key("every", Duration(spec!(interval)), "The time between two checks in one region; default 30s")
-            .flag("--every <DURATION>", "The time between two checks in one region, such as 30s"),
-        key("timeout", Duration(spec!(timeout)), "The bound of a whole check; default 10s, at most every")
-            .flag("--timeout <DURATION>", "The bound of a whole check"),
-        key("regions", Regions(spec!(regions)), "The regions that watch; by default all that exist")
-            .flag("--regions <A,B,C>", "The regions that watch; all that exist when none are named"),
-        key("quorum", Text(spec!(quorum)), "majority (default), any, all or a number of regions")
+        key("http", Kind(&HTTP, case!(v1::MonitorSpec, kind: MonitorKind::Http)), "Send an HTTP or HTTPS request"),
+        key("tcp", Kind(&TCP, kind!(Tcp)), "Connect to a TCP port, and optionally check the response"),
+        key("tls", Kind(&TLS, kind!(Tls)), "Perform a TLS handshake and verify the certificate"),
+        key("ping", Kind(&PING, kind!(Ping)), "Send ICMP echo requests"),
+        key("dns", Kind(&DNS, kind!(Dns)), "Query a DNS server"),
+        key("grpc", Kind(&GRPC, kind!(Grpc)), "Call the gRPC health checking service"),
+        key("every", Duration(spec!(interval)), "Interval between checks in each region, at least 1s").also("interval")
+            .default_text("30s")
+            .flag("--every <DURATION>"),
+        key("timeout", Duration(spec!(timeout)), "Timeout for the entire check, from 100ms up to the interval")
+            .default_text("10s, or the interval if shorter")
+            .flag("--timeout <DURATION>"),
+        key("regions", Regions(spec!(regions)), "Regions that run the check")
+            .default_text("all existing regions")
+            .flag("--regions <A,B,C>"),
+        key("quorum", Text(spec!(quorum)),
+            "Regions that must agree that the target is down: majority, any, all or a number")
             .default(|_| "majority")
-            .flag("--quorum <RULE>", "How many regions must agree: majority, any, all or a number"),
-        key("failures", Count(spec!(failures)), "Failures in a row before a region votes down; default 1")
+            .flag("--quorum <RULE>"),
+        key("failures", Count(spec!(failures)), "Consecutive failures before a region votes down")
             .default(|_| "1")
-            .flag("--failures <N>", "Failures in a row before a region votes down"),
-        key("successes", Count(spec!(successes)), "Successes in a row before it votes up again; default 1")
+            .flag("--failures <N>"),
+        key("successes", Count(spec!(successes)), "Consecutive successes before a region votes up again")
             .default(|_| "1")
-            .flag("--successes <N>", "Successes in a row before it votes up again"),
+            .flag("--successes <N>"),
         key("regional_after", Duration(spec!(regional_after)),
-            "After how long a failure of one region alone is an incident; default 5m, 0s never")
+            "How long a region must fail without a quorum before a regional incident opens; 0s disables this")
             .default(|_| "5m")
-            .flag("--regional-after <DURATION>",
-                "After how long a failure of one region alone is an incident; 0s: never"),
-        key("severity", Word(&SEVERITIES, spec!(severity)), "How bad it is when it is down; default critical")
+            .flag("--regional-after <DURATION>"),
+        key("severity", Word(&SEVERITIES, spec!(severity)), "Incident severity: critical, warning or info")
             .default(|_| "critical")
-            .flag("--severity <WORD>", "critical, warning or info"),
-        key("labels", Labels(spec!(labels)), "Labels").also("label")
-            .flag("--label <K=V>", "A label, key=value; may be repeated"),
-        key("notify", Names(spec!(notify)), "Channels beside those that routes pick")
-            .flag("--notify <CHANNEL>", "Channels beside those that routes pick"),
+            .flag("--severity <SEVERITY>"),
+        key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
+            .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
+        key("notify", Names(spec!(notify)), "Channels to notify in addition to those that routes select")
+            .flag("--notify <CHANNEL>"),
     ],
     one_of: Some(OneOf::kind(&["http", "tcp", "tls", "ping", "dns", "grpc"])),
 };
@@ -86,38 +89,39 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
 static HTTP: Table<v1::MonitorSpec> = Table {
     what: "an HTTP check",
     keys: &[
-        key("url", Text(http!(url)), "An http or https URL").needed()
-            .flag("--http <URL>", "Watch this URL"),
-        key("method", Text(http!(method)), "The request's method; default GET")
+        key("url", Text(http!(url)), "HTTP or HTTPS URL to check").needed()
+            .flag("--http <URL>"),
+        key("method", Text(http!(method)), "Request method")
             .default(|_| "GET")
-            .flag("--method <METHOD>", "The request's method"),
-        key("header", RequestHeaders(http!(headers)), "Headers of the request; the value `keep` of a secret one stays")
-            .flag("--header <K: V>", "A header of the request, 'Name: value'; may be repeated"),
-        key("body", Body(http!(body)), "The request's body")
-            .flag("--body <TEXT>", "The request's body; @FILE reads a file"),
-        key("expect_status", Joined(http!(expect_status)), "Statuses that are well: 200, 2xx, 400-404; default 2xx")
+            .flag("--method <METHOD>"),
+        key("header", RequestHeaders(http!(headers)), "Request headers; the value `keep` retains a stored secret")
+            .flag_with_help("--header <K: V>", "Request header, as 'Name: value'"),
+        key("body", Body(http!(body)), "Request body")
+            .flag_with_help("--body <TEXT>", "Request body; accepts @FILE"),
+        key("expect_status", Joined(http!(expect_status)), "Expected HTTP status codes, such as 200, 2xx or 200,400-404")
             .default(|_| "2xx")
-            .flag("--expect-status <SET>", "The statuses that are well: 200, 2xx, 200,302,400-404"),
-        key("contains", Texts(http!(contains)), "Texts that the body must contain")
-            .flag("--contains <TEXT>", "A text that the body must contain; may be repeated"),
-        key("not_contains", Texts(http!(not_contains)), "Texts that the body must not contain")
-            .flag("--not-contains <TEXT>", "A text that the body must not contain; may be repeated"),
-        key("matches", Texts(http!(matches)), "Regular expressions that the body must match")
-            .flag("--matches <REGEX>", "A regular expression that the body must match; may be repeated"),
-        key("json", Texts(http!(json)), "Demands on JSON: '$.status == \"ok\"'")
-            .flag("--json <PATH OP VALUE>", "A demand on JSON, '$.status == \"ok\"'; may be repeated"),
-        key("expect_header", AnswerHeaders(http!(expect_headers)), "Headers that the answer must have")
-            .flag("--expect-header <K: V>", "A header that the answer must have, 'Name: value'; may be repeated"),
+            .flag("--expect-status <CODES>"),
+        key("contains", Texts(http!(contains)), "Text that the response body must contain")
+            .flag("--contains <TEXT>"),
+        key("not_contains", Texts(http!(not_contains)), "Text that the response body must not contain")
+            .flag("--not-contains <TEXT>"),
+        key("matches", Texts(http!(matches)), "Regular expression that the response body must match")
+            .flag("--matches <REGEX>"),
+        key("json", Texts(http!(json)), "Assertion on the JSON response, such as `$.status == \"ok\"`")
+            .flag_with_help("--json <PATH OP VALUE>", "Assertion on the JSON response, such as '$.status == \"ok\"'"),
+        key("expect_header", AnswerHeaders(http!(expect_headers)), "Headers that the response must have")
+            .flag_with_help("--expect-header <K: V>", "Header that the response must have, as 'Name: value'"),
         max_latency(http!(max_latency)),
         degraded_latency(http!(degraded_latency)),
         // Its default follows from the expected status, so `export` always writes it.
-        key("follow_redirects", Count(http!(follow_redirects)), "How many redirects are followed; default 10")
-            .flag("--follow-redirects <N>", "How many redirects are followed"),
+        key("follow_redirects", Count(http!(follow_redirects)), "Maximum number of redirects to follow")
+            .default_text("10, or 0 if a 3xx status is expected")
+            .flag("--follow-redirects <N>"),
         insecure(http!(insecure)),
-        key("basic", Basic(http!(basic)), "Basic authentication, user:password")
-            .flag("--basic <USER:PASSWORD>", "Basic authentication, user:password; @FILE or env:NAME"),
-        key("bearer", Secret(http!(bearer)), "A bearer token")
-            .flag("--bearer <TOKEN>", "A bearer token; @FILE or env:NAME"),
+        key("basic", Basic(http!(basic)), "Basic authentication credentials, as user:password")
+            .flag_with_help("--basic <USER:PASSWORD>", "Basic authentication credentials; accepts @FILE or env:NAME"),
+        key("bearer", Secret(http!(bearer)), "Bearer token")
+            .flag_with_help("--bearer <TOKEN>", "Bearer token; accepts @FILE or env:NAME"),
         ip(http!(ip)),
         connect_to(http!(connect_to)),
         cert_warn(http!(cert_warn)),
@@ -134,11 +138,12 @@ static TCP: Table<v1::MonitorSpec> = Table {
     what: "a TCP check",
     keys: &[
         address(check!(Tcp, "tcp", address))
-            .flag("--tcp <HOST:PORT>", "Watch this port"),
-        key("send", Text(check!(Tcp, "tcp", send)), "What is sent first; \\r \\n \\t \\x1f \\\\ as in C")
-            .flag("--send <TEXT>", "What is sent first; \\r \\n \\t \\x1f \\\\ as in C").allow_hyphen(),
-        key("expect", Text(check!(Tcp, "tcp", expect)), "What the answer must contain, written alike")
-            .flag("--expect <TEXT>", "What the answer must contain, written alike").allow_hyphen(),
+            .flag_with_help("--tcp <HOST:PORT>", "TCP port to check"),
+        key("send", Text(check!(Tcp, "tcp", send)),
+            "Data to send after connecting; supports the escapes `\\r`, `\\n`, `\\t`, `\\xNN` and `\\\\`")
+            .flag("--send <TEXT>").allow_hyphen(),
+        key("expect", Text(check!(Tcp, "tcp", expect)), "Text that the response must contain; supports the same escapes")
+            .flag("--expect <TEXT>").allow_hyphen(),
         over_tls(check!(Tcp, "tcp", over_tls)),
         max_latency(check!(max_latency)),
         degraded_latency(check!(degraded_latency)),
@@ -159,7 +164,7 @@ static TLS: Table<v1::MonitorSpec> = Table {
     what: "a TLS check",
     keys: &[
         address(check!(Tls, "tls", address))
-            .flag("--tls <HOST:PORT>", "Watch the certificate of this server"),
+            .flag_with_help("--tls <HOST:PORT>", "TLS server to check"),
         max_latency(check!(max_latency)),
         degraded_latency(check!(degraded_latency)),
         insecure(check!(insecure)),
@@ -176,16 +181,16 @@ static TLS: Table<v1::MonitorSpec> = Table {
 /// Pings, in the kind `ping` of a monitor.
 #[rustfmt::skip] // a row or two a key
 static PING: Table<v1::MonitorSpec> = Table {
-    what: "a ping",
+    what: "a ping check",
     keys: &[
-        key("host", Text(check!(Ping, "ping", host)), "A name or an address").needed()
-            .flag("--ping <HOST>", "Watch whether this host answers pings"),
-        key("packets", Count(check!(Ping, "ping", packets)), "How many packets are sent; default 3")
+        key("host", Text(check!(Ping, "ping", host)), "Hostname or IP address to ping").needed()
+            .flag("--ping <HOST>"),
+        key("packets", Count(check!(Ping, "ping", packets)), "Number of packets to send, 1 to 20")
             .default(|_| "3")
-            .flag("--packets <N>", "How many packets are sent, 1 to 20"),
-        key("max_loss", Text(check!(Ping, "ping", max_loss)), "More loss than this is down; default 50%")
+            .flag("--packets <N>"),
+        key("max_loss", Text(check!(Ping, "ping", max_loss)), "Packet loss above which the check fails")
             .default(|_| "50%")
-            .flag("--max-loss <PERCENT>", "More loss than this is down, such as 50%"),
+            .flag("--max-loss <PERCENT>"),
         max_latency(check!(max_latency)),
         degraded_latency(check!(degraded_latency)),
         ip(check!(ip)),
@@ -198,21 +203,25 @@ static PING: Table<v1::MonitorSpec> = Table {
 static DNS: Table<v1::MonitorSpec> = Table {
     what: "a DNS check",
     keys: &[
-        key("name", Text(check!(Dns, "dns", name)), "The name that is asked for").needed()
-            .flag("--dns <NAME>", "Ask for this name"),
-        key("record", Word(&DNS_RECORDS, check!(Dns, "dns", record)), "The type of records that is asked for; default A")
+        key("name", Text(check!(Dns, "dns", name)), "Domain name to query").needed()
+            .flag("--dns <NAME>"),
+        key("record", Word(&DNS_RECORDS, check!(Dns, "dns", record)),
+            "Record type: A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT")
             .default(|_| "A")
-            .flag("--record <TYPE>", "The type of records: A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT"),
-        key("server", Text(check!(Dns, "dns", server)), "The name server, IP[:PORT]; by default the agent's own")
-            .flag("--server <IP[:PORT]>", "The name server that is asked; by default the agent's own"),
-        key("transport", Word(&DNS_TRANSPORTS, check!(Dns, "dns", transport)), "How it is asked; default udp")
+            .flag("--record <TYPE>"),
+        key("server", Text(check!(Dns, "dns", server)), "IP address and optional port of the DNS server to query")
+            .default_text("the agent's resolver")
+            .flag("--server <IP[:PORT]>"),
+        key("transport", Word(&DNS_TRANSPORTS, check!(Dns, "dns", transport)),
+            "Query transport: udp or tcp; a truncated UDP response is retried over TCP")
             .default(|_| "udp")
-            .flag("--transport <udp|tcp>", "How the server is asked: udp or tcp"),
-        key("answer", Texts(check!(Dns, "dns", answers)), "Records that must be among the answers")
-            .flag("--answer <DATA>", "A record that must be among the answers, such as 192.0.2.1; may be repeated"),
-        key("rcode", Word(&DNS_RCODES, check!(Dns, "dns", rcode)), "The response code that is expected; default NOERROR")
+            .flag("--transport <udp|tcp>"),
+        key("answer", Texts(check!(Dns, "dns", answers)), "Record that the response must contain, such as 192.0.2.1")
+            .flag("--answer <DATA>"),
+        key("rcode", Word(&DNS_RCODES, check!(Dns, "dns", rcode)),
+            "Expected response code: NOERROR, NXDOMAIN, REFUSED, SERVFAIL, FORMERR or NOTIMP")
             .default(|_| "NOERROR")
-            .flag("--rcode <CODE>", "The response code that is expected, such as NXDOMAIN"),
+            .flag("--rcode <CODE>"),
         max_latency(check!(max_latency)),
         degraded_latency(check!(degraded_latency)),
         ip(check!(ip)),
@@ -226,9 +235,10 @@ static GRPC: Table<v1::MonitorSpec> = Table {
     what: "a gRPC check",
     keys: &[
         address(check!(Grpc, "grpc", address))
-            .flag("--grpc <HOST:PORT>", "Ask this server by gRPC's health checking protocol"),
-        key("service", Text(check!(Grpc, "grpc", service)), "The service that is asked for; by default the whole server")
-            .flag("--service <NAME>", "The service that is asked for, such as shop.v1.Cart; by default the whole server"),
+            .flag_with_help("--grpc <HOST:PORT>", "Server to check with the gRPC health checking protocol"),
+        key("service", Text(check!(Grpc, "grpc", service)), "Service to check, such as shop.v1.Cart")
+            .default_text("the whole server")
+            .flag("--service <NAME>"),
         over_tls(check!(Grpc, "grpc", over_tls)),
         max_latency(check!(max_latency)),
         degraded_latency(check!(degraded_latency)),
@@ -249,85 +259,64 @@ type SpecField<T> = Field<v1::MonitorSpec, T>;
 type SpecKey = Key<v1::MonitorSpec>;
 
 const fn address(field: SpecField<String>) -> SpecKey {
-    key("address", Text(field), "Host and port: db.internal:5432").needed()
+    let help = "Host and port, such as db.internal:5432 or [2001:db8::1]:22";
+    key("address", Text(field), help).needed()
 }
 
 const fn over_tls(field: SpecField<bool>) -> SpecKey {
-    key("over_tls", Truth(field), "Speak TLS")
-        .flag("--over-tls <BOOL>", "Speak TLS; =false: do not")
+    key("over_tls", Truth(field), "Connect with TLS").flag("--over-tls <BOOL>")
 }
 
 const fn max_latency(field: SpecField<prost_types::Duration>) -> SpecKey {
-    key("max_latency", Duration(field), "Slower than this is down")
-        .flag("--max-latency <DURATION>", "Slower than this is down")
+    let help = "Response time above which the check fails";
+    key("max_latency", Duration(field), help).flag("--max-latency <DURATION>")
 }
 
 const fn degraded_latency(field: SpecField<Vec<prost_types::Duration>>) -> SpecKey {
-    key(
-        "degraded_latency",
-        Durations(field),
-        "Slower than this is degraded; a second is worse",
-    )
-    .flag(
-        "--degraded-latency <D[,D]>",
-        "Slower than this is degraded; a second one is worse",
-    )
+    let help = "Response time above which the monitor is degraded; a second, higher value adds a more severe level";
+    key("degraded_latency", Durations(field), help).flag("--degraded-latency <D[,D]>")
 }
 
 const fn insecure(field: SpecField<bool>) -> SpecKey {
-    key("insecure", Truth(field), "Do not verify the certificate").flag(
-        "--insecure <BOOL>",
-        "Do not verify the certificate; =false: verify it",
-    )
+    key("insecure", Truth(field), "Skip certificate verification").flag("--insecure <BOOL>")
 }
 
 const fn cert_warn(field: SpecField<Vec<prost_types::Duration>>) -> SpecKey {
-    key(
-        "cert_warn",
-        Durations(field),
-        "Warn so long before the certificate ends; default 30d, 14d, 7d",
-    )
-    .flag(
-        "--cert-warn <D[,D]>",
-        "Warn so long before the certificate ends, 30d,7d; 0s: never",
-    )
+    let help = "How long before the certificate expires to send warnings; 0s disables them";
+    key("cert_warn", Durations(field), help)
+        .default_text("30d,14d,7d")
+        .flag("--cert-warn <D[,D]>")
 }
 
 const fn tls_ca(field: SpecField<String>) -> SpecKey {
-    let help = "Trust the authorities in this PEM file too";
-    key("tls_ca", Certificates(field), help).flag("--tls-ca <FILE>", help)
+    let help = "PEM file of CA certificates to trust in addition to the agent's system CAs";
+    key("tls_ca", Certificates(field), help).flag("--tls-ca <FILE>")
 }
 
 const fn client_cert(field: SpecField<String>) -> SpecKey {
-    let help = "The certificate that is shown to the server, a PEM file";
-    key("client_cert", Certificates(field), help).flag("--client-cert <FILE>", help)
+    let help = "PEM file of the client certificate for mTLS";
+    key("client_cert", Certificates(field), help).flag("--client-cert <FILE>")
 }
 
 const fn client_key(field: SpecField<String>) -> SpecKey {
-    let help = "Its private key, a PEM file; or env:NAME";
-    key("client_key", PrivateKey(field), help).flag("--client-key <FILE>", help)
+    let help = "PEM file of the client certificate's private key; accepts env:NAME";
+    key("client_key", PrivateKey(field), help).flag("--client-key <FILE>")
 }
 
 const fn ip(field: SpecField<i32>) -> SpecKey {
-    key("ip", Word(&IP_VERSIONS, field), "Only IPv4 or IPv6")
+    key("ip", Word(&IP_VERSIONS, field), "IP version: any, 4 or 6")
         .default(|_| "any")
-        .flag("--ip <any|4|6>", "Only IPv4 or IPv6: any, 4 or 6")
+        .flag("--ip <any|4|6>")
 }
 
 const fn connect_to(field: SpecField<String>) -> SpecKey {
-    key(
-        "connect_to",
-        Text(field),
-        "Connect to this address, IP[:PORT]; the name stays, in the certificate too",
-    )
-    .flag(
-        "--connect-to <IP[:PORT]>",
-        "Connect to this address, with the target's name in request and certificate",
-    )
+    let help = "IP address and optional port to connect to; the request, SNI and certificate verification \
+        still use the target's hostname";
+    key("connect_to", Text(field), help).flag("--connect-to <IP[:PORT]>")
 }
 
 static DNS_RECORDS: Words = Words {
-    noun: "type of DNS records",
+    noun: "DNS record type",
     all: &[
         ("A", v1::DnsRecord::A as i32),
         ("AAAA", v1::DnsRecord::Aaaa as i32),
@@ -345,7 +334,7 @@ static DNS_RECORDS: Words = Words {
 };
 
 static DNS_TRANSPORTS: Words = Words {
-    noun: "transport of DNS",
+    noun: "DNS transport",
     all: &[
         ("udp", v1::DnsTransport::Unspecified as i32),
         ("tcp", v1::DnsTransport::Tcp as i32),

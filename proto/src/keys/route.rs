@@ -17,15 +17,18 @@ pub static ROUTE: Table<v1::Route> = Table {
     what: "a route",
     keys: &[
         name(),
-        key("match", Map(&MATCH), "What it takes; an absent matcher matches all"),
-        key("to", Names(route!(to)), "The channels that it leads to").needed()
-            .flag("--to <CHANNEL>", "The channels that it leads to"),
-        key("then", Steps(route!(then)), "Who hears of it later, unless somebody acknowledges it")
-            .flag("--then <5m=CHANNEL>",
-                "Who hears of it later, unless somebody acknowledges it: 5m=CHANNEL,CHANNEL; may be repeated"),
-        key("remind", Duration(route!(remind)), "When its channels are first reminded of what nobody acknowledges")
-            .flag("--remind <DURATION>",
-                "Remind its channels after so long, then ever more rarely, until somebody acknowledges; 0s: never"),
+        key("match", Map(&MATCH), "Conditions that must all match"),
+        key("to", Names(route!(to)), "Channels to notify").needed()
+            .flag("--to <CHANNEL>"),
+        key("then", Steps(route!(then)), "Escalation steps for an incident that nobody acknowledges")
+            .flag_with_help("--then <5m=CHANNEL>",
+                "Escalation step: notify these channels if the incident is still unacknowledged after this delay, \
+                as 5m=CHANNEL,CHANNEL"),
+        key("remind", Duration(route!(remind)),
+            "Delay before the first reminder of an unacknowledged incident; later reminders are less frequent, \
+            and 0s disables them")
+            .default_text("no reminders")
+            .flag("--remind <DURATION>"),
     ],
     one_of: None,
 };
@@ -33,19 +36,23 @@ pub static ROUTE: Table<v1::Route> = Table {
 /// What a route takes.
 #[rustfmt::skip] // a row or two a key
 pub static MATCH: Table<v1::Route> = Table {
-    what: "a matcher",
+    what: "a route matcher",
     keys: &[
-        key("severity", AnyOf(&SEVERITIES, route!(severities)), "Severities that it takes")
-            .flag("--severity <WORD>", "Severities that it takes: critical, warning, info"),
+        key("severity", AnyOf(&SEVERITIES, route!(severities)), "Severities to match: critical, warning, info")
+            .default_text("all")
+            .flag("--severity <SEVERITY>"),
         key("labels", Labels(route!(labels)), "Labels that the monitor or heartbeat must have").also("label")
-            .flag("--label <K=V>", "A label that the monitor must have; may be repeated"),
-        key("monitor", Names(route!(monitors)), "Monitors and heartbeats that it takes").also("monitors")
-            .flag("--monitor <MONITOR>", "A monitor that it takes; may be repeated"),
-        key("event", Events(route!(events)), "Events that it takes; by default all but system")
-            .flag("--event <EVENT>",
-                "Events that it takes: opened, updated, resolved, system; when absent all but system"),
-        key("scope", AnyOf(&SCOPES, route!(scopes)), "Scopes that it takes; by default global")
-            .flag("--scope <SCOPE>", "Scopes that it takes: global (when absent), regional"),
+            .flag_with_help("--label <K=V>", "Label that the monitor or heartbeat must have, as key=value"),
+        key("monitor", Names(route!(monitors)), "Monitors and heartbeats to match, by name").also("monitors")
+            .default_text("all")
+            .flag("--monitor <MONITOR>"),
+        key("event", Events(route!(events)),
+            "Events to match: opened, updated, resolved, degraded, certificate_expiring, system")
+            .default_text("all except system")
+            .flag("--event <EVENT>"),
+        key("scope", AnyOf(&SCOPES, route!(scopes)), "Incident scopes to match: global, regional")
+            .default_text("global")
+            .flag("--scope <SCOPE>"),
     ],
     one_of: None,
 };
@@ -53,12 +60,12 @@ pub static MATCH: Table<v1::Route> = Table {
 /// Steps of a route.
 #[rustfmt::skip] // a row or two a key
 pub static STEP: Table<v1::RouteStep> = Table {
-    what: "a step",
+    what: "an escalation step",
     keys: &[
         key("after", Duration(field!(v1::RouteStep, after)),
-            "How long after the incident opened, or became global: 1s to 7d, each later than the one before")
+            "Delay after the incident opened or became global: 1s to 7d, and longer than in the previous step")
             .needed(),
-        key("to", Names(field!(v1::RouteStep, to)), "The channels that it leads to, none of them told before")
+        key("to", Names(field!(v1::RouteStep, to)), "Channels to notify; they must not appear earlier in the route")
             .needed(),
     ],
     one_of: None,

@@ -16,22 +16,21 @@ macro_rules! page {
 pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
     what: "a status page",
     keys: &[
-        key("name", Name, "Its name, which its URL ends with: 1 to 60 of a-z, 0-9 and -").needed(),
-        key("title", Text(page!(title)), "What it calls itself").needed()
-            .flag("--title <TEXT>", "What it calls itself"),
+        key("name", Name, "Last segment of the page's URL: 1 to 60 lowercase letters, digits and hyphens").needed(),
+        key("title", Text(page!(title)), "Page title").needed()
+            .flag("--title <TEXT>"),
         key("monitors", Names(page!(monitors)),
-            "What it shows: monitors and heartbeats, each as [GROUP/]NAME[=PUBLIC NAME]").needed()
-            .flag("--monitors <ENTRY>",
-                "What it shows, with commas between: monitors and heartbeats, each as [GROUP/]NAME[=PUBLIC NAME]"),
-        key("logo", Image(page!(logo)), "A picture before the title: an SVG or PNG file of at most 100 kB")
-            .flag("--logo <FILE>", "A picture before the title: SVG or PNG, at most 100 kB"),
-        key("accent", Text(page!(accent)), "The colour behind the title, '#RRGGBB'")
-            .flag("--accent <#RRGGBB>", "The colour behind the title, on which white text is easy to read"),
-        key("language", Word(&LANGUAGES, page!(language)), "The language of what Vigilmon writes on it; default en")
+            "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]").needed()
+            .flag("--monitors <ENTRY>"),
+        key("logo", Image(page!(logo)), "Logo next to the title: an SVG or PNG file of at most 100 kB")
+            .flag("--logo <FILE>"),
+        key("accent", Text(page!(accent)), "Header color as '#RRGGBB', dark enough for white text")
+            .flag("--accent <#RRGGBB>"),
+        key("language", Word(&LANGUAGES, page!(language)), "Language of the built-in text: en, de, fr, es or zh")
             .default(|_| "en")
-            .flag("--language <CODE>", "en (when absent), de, fr, es or zh"),
-        key("host", Text(page!(host)), "A host name that shows this page and nothing else of Vigilmon")
-            .flag("--host <NAME>", "A host name that shows this page and nothing else of Vigilmon"),
+            .flag("--language <CODE>"),
+        key("host", Text(page!(host)), "Custom domain that serves only this page")
+            .flag("--host <NAME>"),
     ],
     one_of: None,
 };

@@ -34,7 +34,7 @@ impl Unreadable {
 /// It is none of them.
 pub fn word(words: &Words, text: &str) -> Result<i32, Unreadable> {
     words.number(text).ok_or_else(|| {
-        let message = format!("`{text}` is no {}", words.noun);
+        let message = format!("`{text}` is not a valid {}", words.noun);
         Unreadable::new(message, words.remedy.unwrap_or_default())
     })
 }
@@ -48,7 +48,7 @@ pub fn label(text: &str) -> Result<(String, String), Unreadable> {
         Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
         None => Err(Unreadable::new(
             format!("`{text}` has no `=`"),
-            "write key=value",
+            "use key=value",
         )),
     }
 }
@@ -67,7 +67,7 @@ pub fn header(text: &str) -> Result<v1::Header, Unreadable> {
             // The rest may be a secret.
             let shown: String = text.chars().take(20).collect();
             let message = format!("`{shown}` has no `:`");
-            Err(Unreadable::new(message, "write 'Name: value'"))
+            Err(Unreadable::new(message, "use 'Name: value'"))
         }
     }
 }
@@ -82,10 +82,7 @@ pub fn basic(text: &str) -> Result<v1::BasicAuth, Unreadable> {
             user: user.to_owned(),
             password: password.to_owned(),
         }),
-        None => Err(Unreadable::new(
-            "there is no `:` in it",
-            "write user:password",
-        )),
+        None => Err(Unreadable::new("the value has no `:`", "use user:password")),
     }
 }
 
@@ -94,7 +91,7 @@ pub fn basic(text: &str) -> Result<v1::BasicAuth, Unreadable> {
 /// # Errors
 /// It has no `=`, or what stands before that is no duration.
 pub fn step(text: &str) -> Result<v1::RouteStep, Unreadable> {
-    const WRITE: &str = "write 5m=CHANNEL";
+    const WRITE: &str = "use 5m=CHANNEL";
     let (after, to) = text
         .split_once('=')
         .ok_or_else(|| Unreadable::new(format!("`{text}` has no `=`"), WRITE))?;
@@ -205,8 +202,8 @@ impl<M: 'static> Key<M> {
             ValueType::Count(field) => {
                 let count = scalar::count(first).ok_or_else(|| {
                     Unreadable::new(
-                        format!("`{}` is no whole number", cut(first)),
-                        "write one, such as 3",
+                        format!("`{}` is not a whole number", cut(first)),
+                        "use a number such as 3",
                     )
                 });
                 reading.set(field, count);
@@ -275,9 +272,9 @@ impl<M> Reading<'_, M> {
             let shown = cut(key.trim());
             let (key, value) = (key.trim().to_owned(), value.trim().to_owned());
             if labels.insert(key, value).is_some() {
-                let message = format!("`{shown}` is there twice");
+                let message = format!("`{shown}` is specified twice");
                 self.wrong
-                    .push(Unreadable::new(message, "a label has one value"));
+                    .push(Unreadable::new(message, "specify each label only once"));
             }
         }
         (field.set)(self.message, labels);
@@ -375,12 +372,21 @@ mod tests {
             (wrong, spec)
         };
         let (wrong, spec) = read("every", &["soon"]);
-        assert!(wrong[0].contains("`soon` is not a duration"), "{wrong:?}");
+        assert!(
+            wrong[0].contains("`soon` is not a valid duration"),
+            "{wrong:?}"
+        );
         assert_eq!(spec.interval, None);
         let (wrong, spec) = read("labels", &["team", "a=1", " a = 2"]);
-        assert_eq!(wrong, ["`team` has no `=`", "`a` is there twice"]);
+        assert_eq!(wrong, ["`team` has no `=`", "`a` is specified twice"]);
         assert_eq!(spec.labels["a"], "2");
-        assert_eq!(read("failures", &["some"]).0, ["`some` is no whole number"]);
-        assert_eq!(read("severity", &["bad"]).0, ["`bad` is no severity"]);
+        assert_eq!(
+            read("failures", &["some"]).0,
+            ["`some` is not a whole number"]
+        );
+        assert_eq!(
+            read("severity", &["bad"]).0,
+            ["`bad` is not a valid severity"]
+        );
     }
 }

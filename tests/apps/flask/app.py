@@ -1,6 +1,6 @@
-"""A Flask application with the health endpoints that its users write: `gunicorn -w 2 app:app`.
+"""A Flask application with health endpoints and a background job.
 
-Where its database and its cache are comes from DATABASE_URL and REDIS_URL. Its job is in `jobs.py`.
+DATABASE_URL and REDIS_URL specify the PostgreSQL and Redis servers.
 """
 
 import os
@@ -13,7 +13,7 @@ from database import db
 from health import health
 from jobs import schedule
 
-# Seconds; a dependency that has not answered by then counts as away.
+# A dependency that does not respond within this many seconds is unavailable.
 CHECK_TIMEOUT = 1
 
 
@@ -22,7 +22,7 @@ def create_app() -> Flask:
     url = make_url(os.environ["DATABASE_URL"]).set(drivername="postgresql+psycopg")
     app.config["SQLALCHEMY_DATABASE_URI"] = url
     app.config["SQLALCHEMY_ENGINE_OPTIONS"] = {
-        # A connection that the database has closed is replaced before it is used.
+        # Replace connections that the database has closed before using them.
         "pool_pre_ping": True,
         "pool_timeout": CHECK_TIMEOUT,
         "connect_args": {

@@ -1,4 +1,4 @@
-"""The application's database, apart so that blueprints can name it."""
+"""The database handle, in its own module so that blueprints can import it."""
 
 from flask_sqlalchemy import SQLAlchemy
 

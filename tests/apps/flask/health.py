@@ -1,9 +1,8 @@
-"""The health blueprint: what Vigilmon watches.
+"""The health endpoints that Vigilmon monitors.
 
-`/health/live` says that the process answers, and depends on nothing. `/health` and
-`/health/ready` ask the database and the cache: 200 `{"status": "ok", …}`, or 503
-`{"status": "degraded", …}` while one of them is away. `/health/report` says the same with 200
-always, for readers that must not take the site out of service.
+`/health` and `/health/ready` check the database and the cache, and return 503 if either is
+unavailable. `/health/report` runs the same checks but always returns 200. `/health/live` only
+shows that the process is responding.
 """
 
 from collections.abc import Callable
@@ -16,50 +15,50 @@ from database import db
 
 health = Blueprint("health", __name__, url_prefix="/health")
 
-Answer = tuple[dict[str, Any], int]
+HealthResponse = tuple[dict[str, Any], int]
 
 
-def ask_database() -> None:
-    # Given back before the answer: a session's end, which may fail too, comes after it.
+def check_database() -> None:
+    # Avoid db.session here: it is closed after the view returns, where errors are not caught.
     with db.engine.connect() as connection:
         connection.execute(text("SELECT 1"))
 
 
-def ask_cache() -> None:
+def check_cache() -> None:
     current_app.extensions["redis"].ping()
 
 
-def verdict(question: Callable[[], None]) -> str:
+def run_check(check: Callable[[], None]) -> str:
     try:
-        question()
-    except Exception as error:  # whatever went wrong, the dependency did not answer
+        check()
+    except Exception as error:  # Any error means that the dependency is unavailable.
         current_app.logger.warning("health: %s", error)
         return f"error: {type(error).__name__}"
     return "ok"
 
 
-def checked() -> dict[str, Any]:
-    checks = {"database": verdict(ask_database), "redis": verdict(ask_cache)}
+def run_checks() -> dict[str, Any]:
+    checks = {"database": run_check(check_database), "redis": run_check(check_cache)}
     healthy = all(check == "ok" for check in checks.values())
     return {"status": "ok" if healthy else "degraded", "checks": checks}
 
 
 @health.get("")
-def overall() -> Answer:
-    body = checked()
+def overall() -> HealthResponse:
+    body = run_checks()
     return body, 200 if body["status"] == "ok" else 503
 
 
 @health.get("/ready")
-def ready() -> Answer:
+def ready() -> HealthResponse:
     return overall()
 
 
 @health.get("/report")
-def report() -> Answer:
-    return checked(), 200
+def report() -> HealthResponse:
+    return run_checks(), 200
 
 
 @health.get("/live")
-def live() -> Answer:
+def live() -> HealthResponse:
     return {"status": "ok"}, 200

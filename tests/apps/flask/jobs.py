@@ -1,8 +1,7 @@
-"""A job of the Flask application: it pings its heartbeat when it is done, and only then.
+"""A background job that pings its heartbeat after each successful run.
 
-HEARTBEAT_URL says where; without it nothing is scheduled. JOB_SECONDS is how often it runs, five
-minutes where it is not given. What stands in the file JOB_MANNER is what is wrong with it: it fails
-or hangs. Without that file it is well.
+HEARTBEAT_URL is the ping URL. If it is not set, the job is not scheduled.
+JOB_SECONDS is the interval between runs (default: five minutes).
 """
 
 import logging
@@ -19,24 +18,29 @@ log = logging.getLogger(__name__)
 
 
 def count_stock() -> None:
-    manner = Path(os.environ["JOB_MANNER"])
-    while manner.exists():
-        if manner.read_text() == "fail":
-            raise RuntimeError("the count failed")
+    """Simulates the real work.
+
+    While the file `job-fault` exists, the job fails if the file contains "fail" and hangs
+    otherwise. JOB_FAULT_FILE overrides the path of the file.
+    """
+    fault = Path(os.environ.get("JOB_FAULT_FILE", "job-fault"))
+    while fault.exists():
+        if fault.read_text().strip() == "fail":
+            raise RuntimeError("the stock count failed")
         time.sleep(0.05)
 
 
 def sync_inventory() -> None:
     try:
         count_stock()
-        # Not reached when it raises: then nothing is pinged, and that is the alarm.
+        # If the work raises an exception, no ping is sent and Vigilmon opens an incident.
         httpx.get(os.environ["HEARTBEAT_URL"], timeout=5)
     except Exception:
-        log.exception("the inventory was not synchronised")
+        log.exception("inventory synchronization failed")
 
 
 def schedule() -> None:
-    """Starts the job's scheduler; once, in the process that loads the application."""
+    """Starts the scheduler in the process that loads the application."""
     if "HEARTBEAT_URL" not in os.environ:
         return
     scheduler = BackgroundScheduler(daemon=True)

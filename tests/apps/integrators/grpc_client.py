@@ -1,7 +1,7 @@
-"""Uses the client of the documentation on a real coordinator: STEP CONTEXT URL.
+"""Runs the documented Python client against a real coordinator. Arguments: STEP CONTEXT URL.
 
-Steps: `monitors` while the target is well, `incident` while it is down, `recovered` after it. The
-step `events` prints for ever and takes a cursor in place of the URL.
+Run `monitors` while the target is up, `incident` while it is down and `recovered` afterward. The
+`events` step prints events until interrupted and takes a cursor instead of the URL.
 """
 
 import sys
@@ -20,17 +20,17 @@ WITHIN = 20
 
 
 def refused(code, ask, *arguments, **named):
-    """The error of a call that must be refused with a code."""
+    """Assert that a call fails with a status code, and return the error."""
     try:
         ask(*arguments, **named)
     except grpc.RpcError as error:
         assert error.code() == code, (code, error)
         return error
-    raise AssertionError(f"{ask} was not refused")
+    raise AssertionError(f"{ask} was not rejected")
 
 
 def detail(error, kind):
-    """The detail of a kind that an error carries."""
+    """Return the error detail of the given type."""
     for any_detail in rpc_status.from_call(error).details:
         found = kind()
         if any_detail.Unpack(found):
@@ -55,7 +55,7 @@ def monitors_step(monitors, url):
 
     changed = client.change_interval(monitors, made, 1)
     assert changed.spec.interval.seconds == 1 and changed.etag != made.etag
-    assert changed.spec.http == made.spec.http, "what the mask does not name stays"
+    assert changed.spec.http == made.spec.http, "fields outside the mask are unchanged"
     late = refused(grpc.StatusCode.ABORTED, client.change_interval, monitors, made, 2)
     assert detail(late, ResourceInfo).resource_name
 
@@ -81,7 +81,7 @@ def monitors_step(monitors, url):
     for n in range(3):
         client.create(monitors, f"page-{n}", url)
     request = monitor_pb2.ListMonitorsRequest(page_size=2)
-    page = monitors.ListMonitors(request, timeout=client.SOON)
+    page = monitors.ListMonitors(request, timeout=client.TIMEOUT)
     assert len(page.monitors) == 2 and page.next_page_token and page.total_size >= 4, page
     named = [monitor.name for monitor in client.every_monitor(monitors)]
     assert named == sorted(named) and {NAME, "page-0", "page-1", "page-2"} <= set(named), named
@@ -101,26 +101,26 @@ def incident_step(monitors, incidents):
         assert (outcome, reason) == ("OUTCOME_DOWN", "503 Service Unavailable")
 
     ask = incident_pb2.AcknowledgeIncidentRequest(ref=incident.id, note="from Python")
-    taken = incidents.Acknowledge(ask, timeout=client.SOON)
+    taken = incidents.Acknowledge(ask, timeout=client.TIMEOUT)
     assert taken.status == incident_pb2.INCIDENT_STATUS_ACKNOWLEDGED, taken
     resolve = incident_pb2.ResolveIncidentRequest(ref=incident.id)
     still_down = refused(grpc.StatusCode.FAILED_PRECONDITION, incidents.Resolve, resolve)
     assert detail(still_down, ErrorInfo).metadata["hint"], still_down
     explain = incident_pb2.ExplainIncidentRequest(ref=incident.id)
-    evidence = incidents.Explain(explain, timeout=client.SOON).incident.transitions[0].evidence
+    evidence = incidents.Explain(explain, timeout=client.TIMEOUT).incident.transitions[0].evidence
     assert {region.region for region in evidence.regions} == REGIONS, evidence
 
 
 def recovered_step(incidents):
     until("the incident ends", lambda: not client.open_incidents(incidents))
     newest = incident_pb2.ListIncidentsRequest(monitor=NAME)
-    [incident] = incidents.ListIncidents(newest, timeout=client.SOON).incidents
+    [incident] = incidents.ListIncidents(newest, timeout=client.TIMEOUT).incidents
     assert incident.resolution == incident_pb2.RESOLUTION_RECOVERED, incident
     assert incident.duration.ToTimedelta().total_seconds() > 0, incident
 
 
 def without_a_token(context_file):
-    """Health answers everybody; nothing else does."""
+    """Only the health service responds without a token."""
     context = client.tomllib.loads(client.Path(context_file).read_text())
     tls = grpc.ssl_channel_credentials(client.Path(context["ca_file"]).read_bytes())
     with grpc.secure_channel(client.urlsplit(context["endpoint"]).netloc, tls) as bare:

@@ -1,11 +1,10 @@
-"""A Litestar application with the health endpoints that its users write.
+"""A Litestar application with health endpoints and a background job.
 
-`/health/live` says that the process answers, and depends on nothing. `/health` and
-`/health/ready` ask the database and the cache: 200 `{"status": "ok", …}`, or 503
-`{"status": "degraded", …}` while one of them is away. `/health/report` says the same with 200
-always, for readers that must not take the site out of service.
+`/health` and `/health/ready` check the database and the cache, and return 503 if either is
+unavailable. `/health/report` runs the same checks but always returns 200. `/health/live` only
+shows that the process is responding.
 
-Where the two are comes from DATABASE_URL and REDIS_URL. Its job is in `jobs.py`.
+DATABASE_URL and REDIS_URL specify the PostgreSQL and Redis servers.
 """
 
 import asyncio
@@ -22,13 +21,13 @@ from redis.asyncio import Redis
 
 from jobs import scheduled
 
-# A dependency that has not answered by then counts as away.
+# A dependency that does not respond within this many seconds is unavailable.
 CHECK_TIMEOUT = 1.0
 
 
 @asynccontextmanager
 async def connections(app: Litestar) -> AsyncIterator[None]:
-    """Opens both pools without insisting that anyone answers yet."""
+    """Creates both connection pools. The servers do not have to be available yet."""
     pool = asyncpg.create_pool(
         os.environ["DATABASE_URL"], min_size=0, max_size=4, timeout=CHECK_TIMEOUT
     )
@@ -47,26 +46,26 @@ async def connections(app: Litestar) -> AsyncIterator[None]:
         pool.terminate()
 
 
-async def ask_database(state: State) -> None:
+async def check_database(state: State) -> None:
     async with state.pool.acquire() as connection:
         await connection.fetchval("SELECT 1")
 
 
-async def ask_cache(state: State) -> None:
+async def check_cache(state: State) -> None:
     await state.redis.ping()
 
 
-async def verdict(question: Awaitable[None]) -> str:
+async def run_check(check: Awaitable[None]) -> str:
     try:
-        await asyncio.wait_for(question, CHECK_TIMEOUT)
-    except Exception as error:  # whatever went wrong, the dependency did not answer
+        await asyncio.wait_for(check, CHECK_TIMEOUT)
+    except Exception as error:  # Any error means that the dependency is unavailable.
         return f"error: {type(error).__name__}"
     return "ok"
 
 
-async def checked(state: State) -> dict[str, Any]:
+async def run_checks(state: State) -> dict[str, Any]:
     database, cache = await asyncio.gather(
-        verdict(ask_database(state)), verdict(ask_cache(state))
+        run_check(check_database(state)), run_check(check_cache(state))
     )
     checks = {"database": database, "redis": cache}
     healthy = all(check == "ok" for check in checks.values())
@@ -74,7 +73,7 @@ async def checked(state: State) -> dict[str, Any]:
 
 
 async def health_of(state: State) -> Response[dict[str, Any]]:
-    body = await checked(state)
+    body = await run_checks(state)
     healthy = body["status"] == "ok"
     return Response(
         body, status_code=HTTP_200_OK if healthy else HTTP_503_SERVICE_UNAVAILABLE
@@ -93,7 +92,7 @@ async def ready(state: State) -> Response[dict[str, Any]]:
 
 @get("/health/report")
 async def report(state: State) -> dict[str, Any]:
-    return await checked(state)
+    return await run_checks(state)
 
 
 @get("/health/live", sync_to_thread=False)

@@ -1,8 +1,7 @@
-"""A job of the Litestar application: it pings its heartbeat when it is done, and only then.
+"""A background job that pings its heartbeat after each successful run.
 
-HEARTBEAT_URL says where; without it nothing is scheduled. JOB_SECONDS is how often it runs, a day
-where it is not given. What stands in the file JOB_MANNER is what is wrong with it: it fails or
-hangs. Without that file it is well.
+HEARTBEAT_URL is the ping URL. If it is not set, the job is not scheduled.
+JOB_SECONDS is the interval between runs (default: one day).
 """
 
 import asyncio
@@ -19,22 +18,28 @@ DAY = 24 * 60 * 60
 
 
 async def clean_up() -> None:
-    manner = Path(os.environ["JOB_MANNER"])
-    while manner.exists():
-        if manner.read_text() == "fail":
-            raise RuntimeError("the clean-up failed")
+    """Simulates the real work.
+
+    While the file `job-fault` exists, the job fails if the file contains "fail" and hangs
+    otherwise. JOB_FAULT_FILE overrides the path of the file.
+    """
+    fault = Path(os.environ.get("JOB_FAULT_FILE", "job-fault"))
+    while fault.exists():
+        if fault.read_text().strip() == "fail":
+            raise RuntimeError("the cleanup failed")
         await asyncio.sleep(0.05)
 
 
 async def nightly_cleanup() -> None:
     await clean_up()
-    # Not reached when it raises: then nothing is pinged, and that is the alarm.
+    # If the work raises an exception, no ping is sent and Vigilmon opens an incident.
     async with httpx.AsyncClient() as client:
         await client.get(os.environ["HEARTBEAT_URL"], timeout=10)
 
 
 @asynccontextmanager
 async def scheduled(app: Litestar) -> AsyncIterator[None]:
+    """Runs the scheduler for the lifetime of the application."""
     if "HEARTBEAT_URL" not in os.environ:
         yield
         return

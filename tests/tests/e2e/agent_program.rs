@@ -80,11 +80,11 @@ fn a_refused_token_is_said_and_an_agent_in_work_ends_in_order() {
         "--name=p-1",
     ];
     let mut process = start(&folder, &flags, Some("vta_hunter2"));
-    says(&process, "coordinator refuses this agent");
+    says(&process, "coordinator rejected this agent");
     process.must_run();
 
     let mut agent = Agent::start(&scene.up, "sa-east");
-    says(agent.process(), "session stands");
+    says(agent.process(), "session established");
     agent.process().signal(Signal::TERM);
     assert_eq!(agent.process().wait(ENDS_WITHIN).code(), Some(0));
 }

@@ -220,7 +220,7 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
     wait::until_a_command_says("the agent reports its pause", SOON, || {
         results().iter().any(|row| {
             let text = row["reason"]["text"].as_str().unwrap_or_default();
-            row["outcome"] == "inconclusive" && text.contains("stood still")
+            row["outcome"] == "inconclusive" && text.contains("the agent stalled")
         })
     });
     target.wait_for_hits(&[REGION], 1, SOON);

@@ -123,14 +123,18 @@ fn a_backup_that_is_not_whole_or_lacks_its_key_is_refused_and_nothing_is_written
     let damaged = folder.path().join("damaged");
     fs::write(&damaged, &whole[..whole.len() - 40]).unwrap();
     let (own, strange) = (up.data(), stranger.data());
-    refused(&damaged, Some(&own), "is damaged");
+    refused(&damaged, Some(&own), "is corrupt");
     let mut flipped = whole.clone();
     flipped[whole.len() / 2] ^= 1;
     fs::write(&damaged, &flipped).unwrap();
-    refused(&damaged, Some(&own), "its checksum is wrong");
+    refused(&damaged, Some(&own), "checksum mismatch");
     refused(&file, Some(folder.path()), "secret.key does not exist");
-    refused(&file, None, "with --keys");
-    refused(&file, Some(&strange), "the secret.key of then");
+    refused(&file, None, "use --keys to specify");
+    refused(
+        &file,
+        Some(&strange),
+        "the secret.key that was in use at backup time",
+    );
     fs::copy(own.join("secret.key"), folder.path().join("secret.key")).unwrap();
     let beside = folder.path().join("beside");
     let (code, said) = restore(&file, &beside, None);
@@ -150,7 +154,7 @@ fn the_doctor_says_what_is_wrong_and_exits_by_it() {
     assert_eq!(well.code, 0, "{well:#?}");
     assert!(
         well.out
-            .contains("ok    mail        the mail relay answers"),
+            .contains("ok    mail        the SMTP server is reachable"),
         "{well:#?}"
     );
     assert!(

@@ -5,6 +5,7 @@ use std::time::Duration;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::discord::Discord;
 use vigilmon_tests::docs::{Reader, blocks};
+use vigilmon_tests::services::Services;
 use vigilmon_tests::slack::Slack;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -145,7 +146,7 @@ fn a_service_that_asks_for_time_gets_it() {
             let says = |row: usize, field: &str, text: &str| {
                 tried.get(row).is_some_and(|row| row[field] == text)
             };
-            says(0, "result", "waiting") && says(1, "detail", "answered 429: rate_limited")
+            says(0, "result", "waiting") && says(1, "detail", "HTTP 429: rate_limited")
         },
     );
     chat.slack.wait_for("🔴 DOWN: ", LIMIT + SOON);
@@ -197,8 +198,8 @@ fn a_refusal_is_told_in_the_words_of_the_service_and_without_the_url() {
     chat.cli
         .ok(&["channel", "add", "wrong-guild", "--discord", &discord]);
     for (name, said) in [
-        ("wrong-team", "answered 404: no_service"),
-        ("wrong-guild", "answered 404: Unknown Webhook (code 10015)"),
+        ("wrong-team", "HTTP 404: no_service"),
+        ("wrong-guild", "HTTP 404: Unknown Webhook (code 10015)"),
     ] {
         let done = chat.cli.run(&["channel", "test", name]);
         assert_eq!(done.code, 1, "{done:#?}");
@@ -237,7 +238,10 @@ fn what_slack_cannot_take_goes_to_its_fallback() {
     }
     chat.fail();
     let copy = chat.discord.wait_for("🔴 DOWN: ", SOON);
-    assert_eq!(copy.field("Copy"), "gone could not deliver this");
+    assert_eq!(
+        copy.field("Copy"),
+        "gone could not deliver this notification"
+    );
 }
 
 #[test]
@@ -247,8 +251,20 @@ fn the_page_on_channels_does_what_it_says() {
     let reader = Reader::new();
     reader.link(&scene.up.data(), "vigilmon-data");
     let mut printed = String::new();
-    for lines in blocks("alerting/channels.md", "sh") {
+    let services = Services::start();
+    let pages = ["alerting/channels.md", "alerting/delivery.md"];
+    for lines in pages.into_iter().flat_map(|page| blocks(page, "sh")) {
         let lines = lines
+            .replace("https://ntfy.sh", &services.url(""))
+            .replace("https://workflows.example.com", &services.url(""))
+            .replace(
+                "--telegram",
+                &format!("--url {} --telegram", services.url("")),
+            )
+            .replace(
+                "--pagerduty",
+                &format!("--url {} --pagerduty", services.url("/v2/enqueue")),
+            )
             .replace(
                 "https://hooks.slack.com/services/T000/B000/XXXX",
                 &slack.url(),
@@ -264,12 +280,15 @@ fn the_page_on_channels_does_what_it_says() {
             );
         printed.push_str(&reader.types(&lines));
     }
-    let test = "TEST: Vigilmon reaches you on this channel";
+    let test = "TEST: Vigilmon test notification";
     assert!(
         slack.posts()[0].text().contains(test),
         "{:?}",
         slack.posts()
     );
-    assert!(printed.contains("the test arrived: 200 OK"), "{printed}");
+    assert!(
+        printed.contains("test notification delivered: 200 OK"),
+        "{printed}"
+    );
     assert!(printed.contains("TEST: Vigilmon"), "{printed}");
 }

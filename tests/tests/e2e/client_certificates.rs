@@ -49,7 +49,7 @@ fn a_server_that_knows_its_clients_is_watched_from_flags_and_from_files() {
     assert!(
         refused
             .err
-            .contains("--client-key: the key does not belong"),
+            .contains("--client-key: the key does not match the certificate"),
         "{}",
         refused.err
     );
@@ -136,6 +136,9 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
     let refused = scene
         .cli
         .run(&[&add[..], &own[..], &[other.as_str()]].concat());
-    assert!(refused.err.contains("does not belong"), "{refused:#?}");
+    assert!(
+        refused.err.contains("does not match the certificate"),
+        "{refused:#?}"
+    );
     scene.watch("ledger", &url, &[&own[..], &[key.as_str()]].concat());
 }

@@ -1,13 +1,29 @@
 //! The commands as scripts use them: what they print as JSON, and how they exit.
 
+use vigilmon_coordinator::store::FORMAT;
+use vigilmon_tests::process::Plan;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
-use vigilmon_tests::wait;
+use vigilmon_tests::{programs, wait};
 
 use crate::scene::{EVERY, HOOK, SOON, Scene, place};
 
 /// The width that tables keep to.
 const COLUMNS: usize = 80;
+
+#[test]
+fn the_version_is_printed_with_the_data_format() {
+    let version = env!("CARGO_PKG_VERSION");
+    for name in ["vigilmon", "vigilmon-coordinator"] {
+        let plan = Plan::new(programs::vigilmon(name)).args(["--version"]);
+        let done = plan.command().output().unwrap();
+        assert!(done.status.success(), "{done:?}");
+        assert_eq!(
+            String::from_utf8_lossy(&done.stdout),
+            format!("{name} {version} (data format {FORMAT})\n")
+        );
+    }
+}
 
 #[test]
 fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
@@ -112,7 +128,7 @@ fn one_backend_is_watched_by_its_address_for_the_name_of_the_url() {
         .cli
         .run(&["monitor", "edit", "good", "--connect-to", "backend-1"]);
     assert_eq!(named.code, 1, "{named:#?}");
-    assert!(named.err.contains("write its IP address"), "{named:#?}");
+    assert!(named.err.contains("specify an IP address"), "{named:#?}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::docs::blocks;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{self, Options, Up};
 
@@ -22,7 +23,7 @@ sys.exit('; '.join(wrong) if wrong else 0)
 ";
 
 /// Where a user finds what no file shows.
-const HINT: &str = "hint: ping URLs: vigilmon heartbeat show NAME\n";
+const HINT: &str = "hint: run `vigilmon heartbeat show NAME` to get a ping URL\n";
 
 fn write(up: &Up, name: &str, text: &str) {
     let path = up.folder().join(name);
@@ -46,15 +47,6 @@ fn monitors(prefix: &str, count: usize, team: &str) -> String {
         );
     }
     text
-}
-
-/// The YAML of a page of the documentation.
-fn examples(page: &str) -> Vec<String> {
-    let path = programs::tests().join("../docs").join(page);
-    let text = fs::read_to_string(path).expect("the page is there");
-    let mut blocks = text.split("```yaml\n").skip(1);
-    let block = |rest: &str| rest.split("```").next().unwrap_or_default().to_owned();
-    blocks.by_ref().map(block).collect()
 }
 
 fn fits_the_schema(schema: &Path, document: &Path) {
@@ -84,15 +76,16 @@ fn the_examples_of_the_documentation_are_applied_and_change_nothing_twice() {
         .iter()
         .fold(cli, |cli, (name, value)| cli.env(name, value));
     write(&up, "schema.json", &cli.ok(&["schema"]));
-    let examples = examples("operations/configuration-as-code.md");
+    let mut examples = blocks("operations/configuration-as-code.md", "yaml");
     assert!(examples.len() >= 3);
+    examples.extend(blocks("reference/yaml.md", "yaml"));
     for (n, example) in examples.iter().enumerate() {
         let file = format!("{n}.yaml");
         write(&up, &file, example);
         fits_the_schema(&up.folder().join("schema.json"), &up.folder().join(&file));
         let first = cli.run(&["apply", "-f", &file]);
         assert!(first.out.contains("applied: "), "{first:#?}");
-        let all_are_heard_of = !first.err.contains("nobody is told");
+        let all_are_heard_of = !first.err.contains("no channel is notified");
         assert!(all_are_heard_of, "{first:#?}");
         assert_eq!(cli.ok(&["apply", "-f", &file]), "no changes\n");
         assert_eq!(
@@ -141,12 +134,12 @@ monitors:
     let expected = [
         "conf/a.yaml:19:15: monitor m17: htpp: ",
         "conf/b/c.yml:2:32: channel one: webhook.url: ",
-        "conf/b/c.yml:3:68: channel two: fallback: leads back",
-        "conf/b/c.yml:4:70: channel three: fallback: leads back",
+        "conf/b/c.yml:3:68: channel two: fallback: creates a fallback loop",
+        "conf/b/c.yml:4:70: channel three: fallback: creates a fallback loop",
         "conf/b/c.yml:6:22: route all: to: channel `nobody` does not exist",
         "conf/b/c.yml:6:49: route all: match.severity: `loud`",
-        "conf/b/c.yml:8:11: monitor m3: is given twice; first at conf/a.yaml:5:10",
-        "conf/b/c.yml:9:48: the variable VIGILMON_NO_SUCH_VARIABLE is not set",
+        "conf/b/c.yml:8:11: monitor m3: duplicate name; first defined at conf/a.yaml:5:10",
+        "conf/b/c.yml:9:48: environment variable VIGILMON_NO_SUCH_VARIABLE is not set",
         "conf/b/c.yml:10:15: monitor m3: regions: region `mars` does not exist",
         "conf/b/c.yml:11:12: monitor m3: every: `soon`",
     ];
@@ -177,10 +170,14 @@ fn files_beyond_bounds_are_refused_with_their_place() {
     let large = "#".repeat(10 * 1024 * 1024 + 1);
     let deep = format!("monitors: {}", "[".repeat(100_000));
     for (name, text, said) in [
-        ("large.yaml", large.as_str(), "large.yaml: more than 10 MiB"),
+        (
+            "large.yaml",
+            large.as_str(),
+            "large.yaml: the files exceed 10 MiB",
+        ),
         ("deep.yaml", deep.as_str(), "deep.yaml:1:"),
-        ("bomb.yaml", bomb.as_str(), "aliases followed"),
-        ("text.yaml", "hello", "text.yaml:1:1: a map is expected"),
+        ("bomb.yaml", bomb.as_str(), "use fewer aliases"),
+        ("text.yaml", "hello", "text.yaml:1:1: expected a map"),
         ("broken.yaml", "monitors: [", "broken.yaml:"),
     ] {
         write(&up, name, text);
@@ -236,11 +233,14 @@ fn files_that_name_nothing_remove_nothing() {
     let beside = ["apply", "-f", "all.yaml", "empty.yaml"];
     let beside = cli.run(&[&beside[..], &label].concat());
     assert!(
-        beside.err.contains("empty.yaml: names nothing"),
+        beside.err.contains("empty.yaml: defines no objects"),
         "{beside:#?}"
     );
     let failed = cli.run(&["apply", "-f", "empty.yaml"]);
-    assert!(failed.err.contains("did the command fail"), "{failed:#?}");
+    assert!(
+        failed.err.contains("the command that generated it failed"),
+        "{failed:#?}"
+    );
     assert_eq!(names(&cli), ["a0", "a1"]);
 
     write(&up, "none.yaml", "monitors: []\n");
@@ -413,7 +413,7 @@ fn heartbeats_of_a_file_get_urls_that_no_file_shows() {
     write(&up, "taken.yaml", "heartbeats: [{name: m0, every: 1h}]");
     let taken = cli.run(&["apply", "-f", "taken.yaml"]);
     assert_eq!(taken.code, 1, "{taken:#?}");
-    let said = "error: taken.yaml:1:21: heartbeat m0: name: `m0` is a monitor that exists";
+    let said = "error: taken.yaml:1:21: heartbeat m0: name: `m0` is an existing monitor";
     assert!(taken.err.starts_with(said), "{taken:#?}");
 
     write(&up, "less.yaml", &monitors("m", 1, "web"));
@@ -472,7 +472,7 @@ fn applies_at_the_same_time_do_not_interleave() {
     });
     assert!(codes.iter().any(|(_, code, _)| *code == 0), "{codes:?}");
     for (_, code, said) in &codes {
-        assert!(*code == 0 || said.contains("meanwhile"), "{codes:?}");
+        assert!(*code == 0 || said.contains("concurrently"), "{codes:?}");
     }
     let labels: std::collections::BTreeSet<String> = cli
         .rows(&["monitor", "list"])

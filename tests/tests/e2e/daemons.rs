@@ -154,7 +154,7 @@ fn everything_wrong_with_a_file_is_named_with_its_line_and_nothing_starts() {
     let (code, said) = run("vigilmon-agent", &["--config", "/nowhere/agent.toml"]);
     assert_eq!(code, Some(2), "{said}");
     assert!(
-        said.contains("/nowhere/agent.toml: cannot read it"),
+        said.contains("/nowhere/agent.toml: cannot read the file"),
         "{said}"
     );
 
@@ -237,11 +237,11 @@ fn sighup_brings_new_certificates_and_log_filter_and_a_bad_file_keeps_the_old() 
     });
     assert!(shows(grpc, name, &second) && !shows(http, name, &first));
     // What is said at `info` is not, with the filter that came with it.
-    assert!(!process.log().contains("read again"), "{}", process.log());
+    assert!(!process.log().contains("reloaded"), "{}", process.log());
 
     fs::write(folder.path().join("cert.pem"), "no certificate").unwrap();
     process.signal(Signal::HUP);
-    let refused = "settings not read again";
+    let refused = "reload failed, keeping the current settings";
     wait::until_true("the bad file is refused", SOON, || {
         process.log().contains(refused)
     });
@@ -291,7 +291,7 @@ fn an_agent_shows_how_it_stands_and_takes_a_new_token_at_sighup() {
     };
     wait::until_true("it is refused", SOON, || {
         process.must_run();
-        process.log().contains("coordinator refuses this agent")
+        process.log().contains("coordinator rejected this agent")
     });
     assert_eq!(status("/health/live"), Some(200));
     assert_eq!(status("/health/ready"), Some(503));

@@ -48,7 +48,7 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
         scene
             .cli
             .ok(&["incident", "show", open.as_str().unwrap()])
-            .contains("flapping  up since")
+            .contains("Flapping      up since")
     );
 
     let end = scene
@@ -84,7 +84,7 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
         texts.find(|text| text.contains("Flapping for"))
     });
     assert!(
-        mail.contains("Up in between") && !mail.contains("Down for"),
+        mail.contains("Time up while flapping") && !mail.contains("Down for"),
         "{mail}"
     );
 }
@@ -165,7 +165,7 @@ fn saving_advises_and_showing_promises_as_documented() {
         scene
             .cli
             .ok(&["monitor", "show", "shop"])
-            .contains("an outage is told within 35s\n")
+            .contains("an outage is reported within 35s\n")
     });
     for example in blocks("monitoring/quorum-and-incidents.md", "console")
         .concat()
@@ -204,7 +204,7 @@ fn saving_advises_and_showing_promises_as_documented() {
     let apply = || scene.cli.run(&["apply", "-f", file.to_str().unwrap()]).err;
     let first = apply();
     assert!(
-        first.starts_with("warning: a, b: `any` with `failures 1`"),
+        first.starts_with("warning: a, b: with quorum `any` and `failures 1`"),
         "{first}"
     );
     assert_eq!(apply(), "");

@@ -109,7 +109,7 @@ fn a_receiver_that_wants_no_more_is_switched_off_and_said_so() {
     target.behave(Behaviour::status(503));
     wait::until_a_command_says("the channel is off", SOON, || {
         let state = scene.cli.json(&["channel", "show", HOOK])["disabled"].to_string();
-        state.contains("answered 410")
+        state.contains("HTTP 410")
     });
     scene.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
     target.behave(Behaviour::status(200));
@@ -141,7 +141,7 @@ fn a_receiver_that_never_answers_is_given_twenty_seconds() {
     scene.receiver.behave(HOOK, Manner::Hang);
     let done = scene.cli.run(&["channel", "test", HOOK]);
     assert_eq!(done.code, 1, "{done:#?}");
-    assert!(done.err.contains("no answer within 20 s"), "{done:#?}");
+    assert!(done.err.contains("no response within 20s"), "{done:#?}");
 }
 
 #[test]

@@ -34,7 +34,12 @@ fn folder() -> TempDir {
 }
 
 fn help(name: &str) -> String {
-    let done = Command::new(program(name)).arg("--help").output().unwrap();
+    help_of(name, &[])
+}
+
+fn help_of(name: &str, subcommand: &[&str]) -> String {
+    let mut command = Command::new(program(name));
+    let done = command.args(subcommand).arg("--help").output().unwrap();
     String::from_utf8(done.stdout).unwrap()
 }
 
@@ -126,20 +131,55 @@ fn systemd_takes_the_units_and_calls_them_well_shut_in() {
     }
 }
 
-#[test]
-fn the_page_for_operators_names_files_that_there_are_and_flags_that_are_known() {
-    let page = read("docs/operations/deployment.md");
-    let known = help("vigilmon-coordinator") + &help("vigilmon-agent") + &help("vigilmon");
+const SETTINGS_PAGE: &str = "docs/reference/server-settings.md";
+
+/// The help of both daemons and of `vigilmon up`.
+fn server_help() -> String {
+    help("vigilmon-coordinator") + &help("vigilmon-agent") + &help_of("vigilmon", &["up"])
+}
+
+/// The words of a text, with paths, flags and environment variables kept whole.
+fn words(text: &str) -> BTreeSet<&str> {
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || "_-./".contains(c);
-    for word in page.split(|c| !is_of_word(c)) {
-        let word = word.trim_end_matches(['.', '-']);
-        if word.starts_with("deploy/") {
-            assert!(root().join(word).exists(), "{word}");
+    text.split(|c| !is_of_word(c))
+        .map(|word| word.trim_end_matches(['.', '-']))
+        .collect()
+}
+
+#[test]
+fn the_pages_for_operators_refer_to_existing_files_and_variables() {
+    // The help does not list these.
+    let hidden = ["VIGILMON_CONTEXT", "VIGILMON_OWNERS"];
+    let help = server_help();
+    let known = words(&help);
+    for page in [
+        "docs/operations/deployment.md",
+        "docs/operations/reverse-proxy-and-tls.md",
+        "docs/operations/high-availability.md",
+        "docs/operations/backup-and-restore.md",
+        SETTINGS_PAGE,
+    ] {
+        let text = read(page);
+        for word in words(&text) {
+            if word.starts_with("deploy/") {
+                assert!(root().join(word).exists(), "{page}: {word}");
+            }
+            if word.starts_with("VIGILMON_") && !hidden.contains(&word) {
+                assert!(known.contains(word), "{page}: {word}");
+            }
         }
-        if let Some(name) = word.strip_prefix("VIGILMON_")
-            && !["", "CONTEXT"].contains(&name)
-        {
-            assert!(known.contains(&format!("VIGILMON_{name}")), "{word}");
+    }
+}
+
+#[test]
+fn every_server_flag_and_variable_is_documented() {
+    // `vigilmon up` also has the global options of the CLI.
+    let pages = read(SETTINGS_PAGE) + &read("docs/reference/cli.md");
+    let (documented, help) = (words(&pages), server_help());
+    for word in words(&help) {
+        let is_setting = word.starts_with("--") || word.starts_with("VIGILMON_");
+        if is_setting && word != "--version" {
+            assert!(documented.contains(word), "{SETTINGS_PAGE} lacks {word}");
         }
     }
 }

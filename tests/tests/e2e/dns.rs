@@ -232,7 +232,7 @@ fn a_file_watches_a_record_until_it_changes() {
     wait_for("mail", "down");
     wait_for("gone", "down");
     // A check during the server's restart is down for another reason.
-    let why = "example.com has no MX record 10 mail.example.com, but 10 other.example.com";
+    let why = "example.com has no MX record 10 mail.example.com (got 10 other.example.com)";
     wait::until_a_command_says(why, SOON, || {
         cli.json(&["monitor", "show", "mail"])["regions"][0]["reason"]["text"] == why
     });

@@ -1,5 +1,5 @@
-//! What `-o json` prints is what the page on the command line says: the tables there are held
-//! against what each command really prints.
+//! Compares the field tables in `docs/reference/json-output.md` with what each command prints for
+//! `-o json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{TcpListener, UdpSocket};
@@ -16,7 +16,7 @@ use crate::scene::{HOOK, SOON, Scene};
 
 const PAGE: &str = "reference/json-output.md";
 /// Types that are no objects.
-const PLAIN: [&str; 5] = ["text", "number", "bool", "time", "map"];
+const PLAIN: [&str; 5] = ["string", "number", "boolean", "time", "map"];
 
 /// The tables of the page.
 #[derive(Default)]
@@ -34,7 +34,9 @@ struct Documented {
 impl Documented {
     fn read() -> Self {
         let text = page(PAGE);
-        let (_, text) = text.split_once("\n## The fields of").expect("the section");
+        let (_, text) = text
+            .split_once("\n## Output by command")
+            .expect("the section");
         let mut all = Self::default();
         // Objects that have the same fields stand in one row.
         let mut objects = Vec::new();
@@ -98,9 +100,9 @@ impl Documented {
             return;
         }
         let is_right = match (kind, value) {
-            ("text", Value::String(_))
+            ("string", Value::String(_))
             | ("number", Value::Number(_))
-            | ("bool", Value::Bool(_)) => true,
+            | ("boolean", Value::Bool(_)) => true,
             ("time", Value::String(text)) => text.ends_with('Z') && text.find('T') == Some(10),
             ("map", Value::Object(_)) => true,
             (list, Value::Array(items)) if list.starts_with('[') => {
@@ -259,7 +261,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "token revoke wall",
         "sign-in",
         "demo break --region us-east",
-        "demo mend",
+        "demo fix",
     ] {
         run(&line.split(' ').collect::<Vec<_>>());
     }

@@ -95,10 +95,10 @@ fn a_data_folder_of_format_1_opens_whole() {
         (&json!(2), &Value::Null)
     );
     for (incident, why) in said["why"].as_object().unwrap() {
-        assert_eq!(
-            cli.ok(&["incident", "why", incident]),
-            why.as_str().unwrap()
-        );
+        // The stored evidence is unchanged. The first release printed its labels in lower case.
+        let why = why.as_str().unwrap().replace("  rule  ", "  Rule  ");
+        let why = why.replace("  otherwise  ", "  Otherwise  ");
+        assert_eq!(cli.ok(&["incident", "why", incident]), why);
     }
     let ping = said["ping"].as_str().unwrap();
     let (_, path) = ping.split_once("/ping/").unwrap();

@@ -58,7 +58,7 @@ fn all_of_a_monitor_is_kept_by_its_form_and_no_page_shows_its_secrets() {
     let refused = editor.send_form(&form, &shown, &moved);
     assert_eq!(refused.status, 422);
     assert!(
-        refused.body.contains("type the value again"),
+        refused.body.contains("enter the value again"),
         "{}",
         refused.body
     );

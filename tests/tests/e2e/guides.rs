@@ -1,17 +1,25 @@
-//! The pages on monitoring applications: their code is that of applications that run, and their
-//! commands do what they say.
+//! The Flask and Litestar tutorials: their code is that of the example applications, and their
+//! commands work as described.
+//!
+//! `sh` blocks run in order. `shell` blocks install packages, start servers or use Docker; the test
+//! does the equivalent with its own fixtures.
 
 use std::fs;
+use std::net::TcpStream;
 
 use vigilmon_tests::application::{Application, Databases};
-use vigilmon_tests::background;
 use vigilmon_tests::docs::{Reader, blocks};
-use vigilmon_tests::programs;
+use vigilmon_tests::process::Process;
+use vigilmon_tests::{background, ports, programs, wait};
 
-use crate::scene::Scene;
+use crate::scene::{SOON, Scene};
 
-/// The application that the pages speak of.
-const PLACE: &str = "https://app.example.com";
+/// The address of the application in the tutorials.
+const APPLICATION: &str = "http://127.0.0.1:8000";
+/// The address of the webhook receiver in the tutorials.
+const RECEIVER: &str = "http://127.0.0.1:9000";
+/// The monitors that fail while Redis is stopped.
+const DEPENDENT: [&str; 2] = ["app", "app-report"];
 
 #[test]
 fn the_page_on_flask_does_what_it_says() {
@@ -25,39 +33,105 @@ fn the_page_on_litestar_does_what_it_says() {
 
 fn follow(name: &str, start: fn(&Databases) -> Application) {
     let page = format!("getting-started/{name}.md");
-    its_code_runs(name, &page);
-    let databases = Databases::start();
+    let reader = Reader::new();
+    write_files(&reader, name, &page);
+    let mut databases = Databases::start();
     let application = start(&databases);
     let scene = Scene::start();
-    let reader = Reader::new();
     reader.link(&scene.up.data(), "vigilmon-data");
-    let here = |lines: &str| lines.replace(PLACE, &application.url(""));
+    let port = ports::free();
+    let receiver = start_receiver(&reader, &page, port);
+    let notified = |what: &str| {
+        let line = format!("notification: {what}\n");
+        wait::until_true(&line, SOON, || receiver.log().contains(&line));
+    };
+    let here = |lines: &str| {
+        let lines = lines.replace(APPLICATION, &application.url(""));
+        lines.replace(RECEIVER, &format!("http://127.0.0.1:{port}"))
+    };
     let mut parts = blocks(&page, "sh").into_iter();
+    let mut run_next = || reader.types(&here(&parts.next().unwrap()));
 
-    let listed = reader.types(&here(&parts.next().unwrap()));
+    let health = run_next();
+    let quoted = format!("`{}`", health.trim());
+    assert!(
+        vigilmon_tests::docs::page(&page).contains(&quoted),
+        "{health}"
+    );
+    run_next();
+    notified("test ");
+
+    let listed = run_next();
     for monitor in ["app", "app-live", "app-report"] {
         assert!(listed.contains(monitor), "{listed}");
         scene.wait_for_status(monitor, "up");
     }
-    near_miss_is_as_shown(&reader, &blocks(&page, "console").concat(), here);
-    reader.types(&here(&parts.next().unwrap()));
-    scene.wait_for_status("app-report", "up");
-    let url = reader.types(&parts.next().unwrap());
-    assert_eq!(background::get(url.trim()).unwrap().status, 200);
-    assert_eq!(parts.next(), None, "every line was typed");
     assert_eq!(scene.messages(), 0);
+
+    databases.redis.stop();
+    for monitor in DEPENDENT {
+        notified(&format!("incident.opened {monitor}"));
+    }
+    let incidents = run_next();
+    assert!(incidents.contains("503"), "{incidents}");
+    databases.redis.start_again();
+    for monitor in DEPENDENT {
+        notified(&format!("incident.resolved {monitor}"));
+        scene.wait_for("incident.resolved", monitor);
+    }
+
+    let ping_url = run_next();
+    assert_eq!(background::get(ping_url.trim()).unwrap().status, 200);
+    let heartbeat = run_next();
+    assert!(heartbeat.contains(ping_url.trim()), "{heartbeat}");
+    let page_url = run_next();
+    let status_page = background::get(page_url.trim()).unwrap();
+    assert!(status_page.body.contains("Shop API"), "{page_url}");
+    // Changes the heartbeat to the production schedule.
+    run_next();
+
+    near_miss_is_as_shown(&reader, &blocks(&page, "console").concat(), here);
+    run_next();
+    scene.wait_for_status("app-report", "up");
+    assert_eq!(parts.next(), None, "every line was typed");
+    for monitor in DEPENDENT {
+        assert_eq!(
+            scene.told(monitor),
+            ["incident.opened", "incident.resolved"]
+        );
+    }
+    assert!(scene.told("app-live").is_empty());
 }
 
+/// Gives the reader the files of the application. The page must show exactly these, each in full.
 #[track_caller]
-fn its_code_runs(name: &str, page: &str) {
-    let folder = programs::tests().join("apps").join(name);
-    let files = fs::read_dir(folder).unwrap();
-    let sources: String = files
-        .map(|file| fs::read_to_string(file.unwrap().path()).unwrap())
-        .collect();
-    for block in blocks(page, "python") {
-        assert!(sources.contains(&block), "of no application:\n{block}");
+fn write_files(reader: &Reader, name: &str, page: &str) {
+    let shown = blocks(page, "python");
+    let mut files = 0;
+    for file in fs::read_dir(programs::tests().join("apps").join(name)).unwrap() {
+        let file = file.unwrap();
+        let file_name = file.file_name().into_string().unwrap();
+        let source = fs::read_to_string(file.path()).unwrap();
+        assert!(shown.contains(&source), "{page} differs from {file_name}");
+        reader.write(&file_name, &source);
+        files += 1;
     }
+    assert_eq!(shown.len(), files, "{page} shows code that is in no file");
+}
+
+/// Starts the webhook receiver with the command from the page, on another port.
+fn start_receiver(reader: &Reader, page: &str, port: u16) -> Process {
+    let commands = blocks(page, "shell");
+    let command = commands.iter().find(|block| block.contains("receiver"));
+    let command = command.unwrap().replace(".venv/bin/", "exec ");
+    let command = command.replace("9000", &port.to_string());
+    let plan = reader.plan("sh").args(["-c", command.as_str()]);
+    let mut receiver = plan.start(&reader.folder().join("receiver.log"));
+    wait::until_true("the receiver is listening", SOON, || {
+        receiver.must_run();
+        TcpStream::connect(("127.0.0.1", port)).is_ok()
+    });
+    receiver
 }
 
 /// The command of the block fails and prints what is shown below it, but for how long it took.

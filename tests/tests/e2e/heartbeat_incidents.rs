@@ -70,7 +70,7 @@ fn a_run_that_takes_too_long_is_told_while_it_runs_and_its_late_end_ends_it() {
     assert!(took <= limit + ALERT_WITHIN, "{took:?}");
     let reason = &opened.body["data"]["reason"];
     assert_eq!(reason["code"], "heartbeat_overrun");
-    assert_eq!(reason["text"], "run slow has not ended in 2s");
+    assert_eq!(reason["text"], "run slow did not finish within 2s");
     scene.wait_for_mail("OVERRUN: export heartbeat", "export");
     ping(&format!("{url}?rid=slow"));
     let resolved = scene.wait_for("incident.resolved", "export");
@@ -97,7 +97,7 @@ fn a_job_that_dies_in_every_run_is_missed_and_what_is_missing_is_told() {
     let reason = &opened.body["data"]["reason"];
     assert_eq!(reason["code"], "heartbeat_missed");
     let text = reason["text"].as_str().unwrap();
-    let missing = "runs begin, none has ended since ";
+    let missing = "runs have started, but none has finished since ";
     assert!(text.starts_with(missing), "{text}");
     let mail = scene.wait_for_mail("MISSED: rotate heartbeat", "rotate");
     let text = mail.text.unwrap();

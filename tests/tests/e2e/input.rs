@@ -209,7 +209,7 @@ fn what_an_editor_adds_to_a_secret_in_a_file_is_no_part_of_it() {
     assert_eq!(quoted.code, 0, "{quoted:#?}");
     for (bytes, said) in [
         (&b"\n"[..], "url is empty"),
-        (b"hunter2\nhunter3", "several lines"),
+        (b"hunter2\nhunter3", "multiple lines"),
     ] {
         let refused = add("refused", bytes);
         assert_eq!(refused.code, 1, "{refused:#?}");

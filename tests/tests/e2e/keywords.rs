@@ -85,12 +85,11 @@ fn a_keyword_that_misses_by_white_space_is_explained_and_the_json_assertion_is_s
 
 #[track_caller]
 fn it_is_explained(scene: &Scene, url: &str, keyword: &str) {
-    let reason =
-        format!("body does not contain `{keyword}`, but would if white space did not count");
+    let reason = format!("body does not contain `{keyword}` (only the whitespace differs)");
     let args = ["monitor", "check", url, "--contains", keyword];
     let table = scene.cli.run(&args);
     assert_eq!(table.code, 1, "{table:#?}");
-    let hint = format!("write --json '{JSON}' instead");
+    let hint = format!("use --json '{JSON}' instead");
     assert_eq!(table.err.matches(&hint).count(), 1, "said once: {table:#?}");
 
     let json = scene.cli.run(&[&args[..], &["-o", "json"]].concat());
@@ -126,12 +125,9 @@ fn the_message_about_a_keyword_that_misses_by_white_space_says_so() {
 
     let opened = scene.wait_for("incident.opened", "flask");
     let said = opened.body["data"]["reason"]["text"].as_str().unwrap();
-    assert!(
-        said.ends_with("but would if white space did not count"),
-        "{said}"
-    );
+    assert!(said.ends_with("(only the whitespace differs)"), "{said}");
     let mail = scene.wait_for_mail("DOWN: ", "/health");
-    assert!(mail.text.unwrap().contains("white space"));
+    assert!(mail.text.unwrap().contains("only the whitespace differs"));
 
     scene
         .cli

@@ -244,7 +244,7 @@ fn flags_of_another_kind_are_refused_together_with_all_that_is_wrong() {
         "--method",
         "--send",
         "--timeout",
-        "it goes with --http",
+        "it applies only to --http",
     ] {
         assert!(all.contains(said), "{said}: {all}");
     }
@@ -252,9 +252,9 @@ fn flags_of_another_kind_are_refused_together_with_all_that_is_wrong() {
     let two = ["monitor", "add", "db", "--tcp", "db:1", "--tls", "db:1"];
     assert!(refused(&two).contains("cannot be used with"));
     let both = ["monitor", "check", "witness", "--tcp", "db:1"];
-    assert!(refused(&both).contains("two things to check"));
+    assert!(refused(&both).contains("more than one target specified"));
     // The monitor is one of HTTP, which no flag says.
     let edit = ["monitor", "edit", "witness", "--service", "a"];
-    assert!(refused(&edit).contains("an HTTP check has no such option"));
+    assert!(refused(&edit).contains("not an option of an HTTP check"));
     assert_eq!(scene.cli.rows(&["monitor", "list"]).len(), 1);
 }

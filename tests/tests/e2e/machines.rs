@@ -128,7 +128,7 @@ fn agents_on_other_machines_connect_by_address_with_the_settings_that_come_with_
     let agent = Agent::start(&network, &coordinator, late, "10.77.0.99");
     wait::until_true("the agent names the remedy", SOON, || {
         let log = agent.process.log();
-        log.contains("does not name 10.77.0.99") && log.contains("VIGILMON_GRPC_NAMES")
+        log.contains("is not valid for 10.77.0.99") && log.contains("VIGILMON_GRPC_NAMES")
     });
     let certificate = || fs::read(coordinator.data().join("server.pem")).unwrap();
     let former = certificate();

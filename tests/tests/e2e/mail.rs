@@ -86,7 +86,7 @@ fn a_wrong_password_is_told_and_not_shown() {
     let mut office = Office::start(&relay, &relay.url_for(Some((USER, PASSWORD))));
     let said = office.fails(&relay);
     assert!(
-        said.contains("535") && said.contains("user and password"),
+        said.contains("535") && said.contains("username and password"),
         "{said}"
     );
 }
@@ -97,7 +97,7 @@ fn a_relay_that_wants_a_password_is_not_asked_without_one_in_vain() {
     let mut office = Office::start(&relay, &relay.url_for(None));
     let said = office.fails(&relay);
     assert!(
-        said.contains("530") && said.contains("user and password"),
+        said.contains("530") && said.contains("username and password"),
         "{said}"
     );
 }
@@ -217,7 +217,7 @@ fn a_relay_that_is_slow_to_take_the_text_gets_the_mail_once() {
     let relay = MailServer::start_as(&["--slow", "35"]);
     let office = Office::start(&relay, &relay.url());
     let done = office.cli.run(&["channel", "test", "mail"]);
-    assert!(done.err.contains("no answer yet"), "{done:#?}");
+    assert!(done.err.contains("no response yet"), "{done:#?}");
     wait::until_a_command_says("the mail is sent", Duration::from_secs(60), || {
         let tried = office.cli.rows(&["channel", "deliveries", "mail"]);
         tried[0]["result"] == "sent"
@@ -266,7 +266,7 @@ fn addresses_of_any_language_get_their_mail_where_the_relay_can_take_them() {
     let refused = add("käthe@example.com");
     assert_ne!(refused.code, 0, "{refused:#?}");
     assert!(
-        refused.err.contains("does not offer SMTPUTF8"),
+        refused.err.contains("does not support SMTPUTF8"),
         "{refused:#?}"
     );
     assert_eq!(add("ops@bücher.example").code, 0);

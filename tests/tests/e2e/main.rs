@@ -35,7 +35,7 @@ mod pages;
 mod ping;
 mod promises;
 mod public_pages;
-mod readme;
+mod quick_start;
 mod references;
 mod regions;
 mod reload;

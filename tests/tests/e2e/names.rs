@@ -32,7 +32,10 @@ fn names_in_any_script_are_kept_in_messages_files_pages_and_tables() {
     }
     let twice = ["monitor", "add", "Störung", "--http", &target.url()];
     let refused = scene.cli.run(&twice);
-    assert!(refused.err.contains("`Störung` exists"), "{refused:#?}");
+    assert!(
+        refused.err.contains("`Störung` already exists"),
+        "{refused:#?}"
+    );
 
     target.behave(Behaviour::status(500));
     scene.wait_for("incident.opened", "Störung");
@@ -115,14 +118,14 @@ fn what_cannot_be_a_name_is_refused_with_the_character_and_the_remedy() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     for (name, said) in [
-        ("Müller & Söhne", "hint: leave out `&`"),
+        ("Müller & Söhne", "hint: remove `&`"),
         (
             "pay\u{200b}ments",
-            "hint: delete character 4, a zero-width space (U+200B)",
+            "hint: remove character 4, a zero-width space (U+200B)",
         ),
         (
             "web\u{a0}shop",
-            "hint: write a plain space for character 4, a no-break space",
+            "hint: replace character 4, a no-break space (U+00A0), with a regular space",
         ),
     ] {
         let refused = cli.run(&["heartbeat", "add", name, "--every", "25h"]);

@@ -1,4 +1,4 @@
-//! Reminders, drills and the watcher outside, as `docs/alerting/on-call.md` sets them up.
+//! Reminders, drills and the dead man's switch, as described in `docs/alerting/on-call.md`.
 
 use std::time::{Duration, Instant};
 
@@ -89,7 +89,7 @@ fn another_vigilmon_misses_a_coordinator_that_runs_but_cannot_store() {
 
     drop(watcher);
     wait::until_true("a failure is logged", SOON, || {
-        up.process().log().contains("alive URL failed")
+        up.process().log().contains("alive URL request failed")
     });
     assert!(!up.process().log().contains(url.rsplit('/').next().unwrap()));
 }

@@ -18,8 +18,8 @@ fn the_demonstration_breaks_and_mends_before_your_eyes() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let page = get(&up.url("/demo")).unwrap();
     assert_eq!(page.status, 200);
-    for button in ["break everywhere", "mend"] {
-        assert!(page.body.to_lowercase().contains(button), "{}", page.body);
+    for button in [">Break everywhere<", ">Break in one region<", ">Fix<"] {
+        assert!(page.body.contains(button), "{}", page.body);
     }
     let monitors_are = |status: &'static str| {
         let monitors = state(&up)["monitors"].as_array().unwrap().clone();

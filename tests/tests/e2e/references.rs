@@ -36,7 +36,7 @@ fn a_blind_region_is_one_message_and_the_answers_that_it_gets_count() {
         .wait_for(HOOK, "blindness", Duration::from_secs(70) + SOON, |_| true);
     assert_eq!(told.kind(), "system.opened");
     assert_eq!(told.body["data"]["reason"]["code"], "region_quarantined");
-    let summary = "US-East is blind: its references do not answer; 1 monitor is unknown";
+    let summary = "US-East is blind: its reference targets are unreachable; 1 monitor is unknown";
     assert_eq!(
         told.body["data"]["system"],
         json!({"about": "us-east", "summary": summary, "affected": ["db"]})

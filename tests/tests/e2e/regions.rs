@@ -29,7 +29,7 @@ fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
     let shown = scene.cli.ok(&["monitor", "show", "site"]);
     assert!(shown.contains("majority (2 of 3)"), "{shown}");
     assert!(
-        shown.contains("1 of 3 failing since") && shown.contains("(us-east); 2 needed"),
+        shown.contains("1 of 3 regions failing since") && shown.contains("(us-east); 2 required"),
         "{shown}"
     );
 }

@@ -178,7 +178,7 @@ fn an_explanation_names_who_hears_by_what_and_why_others_do_not() {
     );
     let text = scene.cli.ok(&["route", "explain", "site"]);
     assert!(
-        text.contains("no route and no notify: every channel"),
+        text.contains("default: all channels (no routes or notify setting)"),
         "{text}"
     );
 
@@ -209,22 +209,22 @@ fn an_explanation_names_who_hears_by_what_and_why_others_do_not() {
         scene.cli.ok(&[&["route", "add"], route].concat());
     }
     let expected = "\
-global incidents of site, critical
-  at once   hook   route critical
-  after 5m  later  route critical, step 1; unless acknowledged
-  not by route parts
-    scope: it takes regional, this is global
-  not by route web
-    label: it wants team=web, the monitor has team=core
+global incidents of site (critical)
+  immediately  hook   route critical
+  after 5m     later  route critical, step 1; unless acknowledged
+  route parts does not match
+    scope: matches only regional (not global)
+  route web does not match
+    label: requires team=web, but the monitor has team=core
 
-regional incidents of site, warning
-  at once   mail  route parts; opened, resolved only
-  not by route critical
-    scope: it takes global, this is regional
-    severity: it takes critical, this is warning
-  not by route web
-    scope: it takes global, this is regional
-    label: it wants team=web, the monitor has team=core
+regional incidents of site (warning)
+  immediately  mail  route parts; opened, resolved only
+  route critical does not match
+    scope: matches only global (not regional)
+    severity: matches only critical (not warning)
+  route web does not match
+    scope: matches only global (not regional)
+    label: requires team=web, but the monitor has team=core
 ";
     assert_eq!(scene.cli.ok(&["route", "explain", "site"]), expected);
     let explained = scene.cli.json(&["route", "explain", "site"]);
@@ -246,7 +246,7 @@ fn a_change_names_whom_it_leaves_without_a_channel() {
     let warned = |words: &[&str], names: &str| {
         let done = scene.cli.run(words);
         assert_eq!(done.code, 0, "{done:#?}");
-        let warning = format!("warning: nobody is told when {names}");
+        let warning = format!("warning: no channel is notified when {names}");
         assert!(done.err.contains(&warning), "{warning}: {done:#?}");
     };
     let silent = |words: &[&str]| {
@@ -290,7 +290,7 @@ fn a_change_names_whom_it_leaves_without_a_channel() {
     let doctor = scene.cli.rows(&["doctor"]);
     let alarms = doctor.iter().filter(|row| row["check"] == "alarms");
     let texts: Vec<&str> = alarms.filter_map(|row| row["text"].as_str()).collect();
-    let told = |name| format!("nobody is told when {name} fails");
+    let told = |name| format!("no channel is notified when {name} fails");
     assert_eq!(texts, ["blog", "nightly", "shop"].map(told));
 
     silent(&["route", "add", "all", "--to", MAIL]);
@@ -311,7 +311,8 @@ fn a_route_that_fits_nothing_yet_is_saved_with_a_warning() {
         let add = ["route", "add", name, "--label", label, "--to", HOOK];
         let done = scene.cli.run(&add);
         assert_eq!(done.code, 0, "{done:#?}");
-        done.err.contains(&format!("{name} fits no monitor"))
+        done.err
+            .contains(&format!("{name} does not match any existing monitor"))
     };
     assert!(told("mistyped", "team=wbe"));
     assert!(!told("web", "team=web"));
@@ -335,7 +336,7 @@ fn an_edited_route_keeps_what_was_not_named() {
     let then = json!([{ "after_seconds": 300, "to": [LATER] }]);
     assert_eq!((&shown["to"], &shown["then"]), (&json!([HOOK]), &then));
     let text = scene.cli.ok(&["route", "show", "loud"]);
-    assert!(text.contains("then      after 5m later"), "{text}");
+    assert!(text.contains("Escalation    after 5m → later"), "{text}");
 
     scene
         .cli

@@ -95,7 +95,10 @@ fn every_service_hears_of_an_incident_and_one_tap_in_ntfy_stops_the_steps() {
         "--resend",
         trigger["key"].as_str().unwrap(),
     ]);
-    assert!(again.err.contains("its incident is over"), "{again:#?}");
+    assert!(
+        again.err.contains("the incident is resolved, so resending"),
+        "{again:#?}"
+    );
 
     let mut shown = scene.up.process().log();
     for line in [
@@ -141,7 +144,7 @@ fn channels_outlive_a_restart_an_export_and_their_form() {
         ["trigger", "resolve"]
     );
     assert_eq!(events[0]["dedup_key"], events[1]["dedup_key"]);
-    assert!(test("teams").contains("202 Accepted; only"));
+    assert!(test("teams").contains("202 Accepted; check the workflow's run history"));
     assert!(test("telegram").contains(&SUPERGROUP.to_string()));
     let telegram = |url: &str| {
         let keys = format!("token: keep, chat: {SUPERGROUP}, url: '{url}'");
@@ -152,7 +155,9 @@ fn channels_outlive_a_restart_an_export_and_their_form() {
     let elsewhere = Services::start();
     let refused = telegram(&elsewhere.url(""));
     assert!(
-        refused.err.contains("not kept for another host"),
+        refused
+            .err
+            .contains("cannot be reused when the host changes"),
         "{refused:#?}"
     );
     assert_eq!(telegram("keep").code, 0);
@@ -170,12 +175,21 @@ fn what_cannot_work_is_refused_at_once_or_in_the_words_of_the_service() {
         cli.run(&words(&format!("channel add x {flags}")))
     };
     for (flags, said) in [
-        ("--telegram TOKEN --url URL", "--telegram: names no chat"),
-        ("--telegram 42:TOKEN --url URL", "neither a number"),
-        ("--teams URL --card wide", "--card: `wide`"),
-        ("--ntfy URL", "--ntfy: is not the URL of a topic"),
-        ("--ntfy URL/a --card bare", "goes with --teams"),
-        ("--pagerduty TOKEN --url nowhere", "--url: is not a URL"),
+        (
+            "--telegram TOKEN --url URL",
+            "--telegram: does not specify a chat",
+        ),
+        ("--telegram 42:TOKEN --url URL", "is not a numeric chat ID"),
+        (
+            "--teams URL --card wide",
+            "--card: unknown card format `wide`",
+        ),
+        ("--ntfy URL", "--ntfy: is not a topic URL"),
+        ("--ntfy URL/a --card bare", "applies only to --teams"),
+        (
+            "--pagerduty TOKEN --url nowhere",
+            "--url: is not a valid URL",
+        ),
     ] {
         let done = add(flags);
         assert!(
@@ -187,7 +201,7 @@ fn what_cannot_work_is_refused_at_once_or_in_the_words_of_the_service() {
         ("--telegram TOKEN --chat -7 --url URL", "chat not found"),
         ("--telegram 1:wrong:7 --url URL", "401: Unauthorized"),
         ("--pagerduty short --url URL/v2/enqueue", "400: Length of"),
-        ("--teams URL/TOKEN", "answered 404"),
+        ("--teams URL/TOKEN", "HTTP 404"),
     ] {
         assert_eq!(add(flags).code, 0, "{flags}");
         let done = cli.run(&["channel", "test", "x"]);

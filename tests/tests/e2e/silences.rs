@@ -70,14 +70,14 @@ fn what_breaks_in_its_maintenance_is_told_at_its_end_if_it_is_still_down() {
         .look(&format!("/incidents/{}", open["id"].as_str().unwrap()))
         .body;
     assert!(
-        page.contains("Messages wait") && !page.contains("<b>disks"),
+        page.contains("<dt>Silenced</dt>") && !page.contains("<b>disks"),
         "{page}"
     );
     assert_eq!(scene.told("stays"), [""; 0]);
 
     scene.cli.ok(&words("maintenance remove upgrade"));
     scene.wait_for("incident.opened", "stays");
-    deliveries_say(&scene, "over before the silence");
+    deliveries_say(&scene, "the problem ended before the silence did");
     scene.let_slots_pass(2);
     assert_eq!(scene.told("stays"), ["incident.opened"]);
     assert_eq!(scene.told("mends"), [""; 0]);
@@ -148,7 +148,7 @@ fn a_warning_waits_too_and_is_told_only_while_it_is_true() {
     scene.wait_for("monitor.degraded", "slow");
     scene.cli.ok(&words("monitor pause slow"));
     scene.wait_for("monitor.degraded_cleared", "slow");
-    deliveries_say(&scene, "no longer true");
+    deliveries_say(&scene, "the warning no longer applies");
     assert_eq!(scene.told("paused"), [""; 0]);
 }
 
@@ -194,7 +194,7 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
     let denied = scene
         .cli
         .run(&["--token", viewer.trim(), "silence", "add", "--for", "1h"]);
-    assert!(denied.err.contains("viewer may not"), "{denied:?}");
+    assert!(denied.err.contains("the viewer role cannot"), "{denied:?}");
     assert_eq!(
         scene.cli.rows(&words("silence list --all")).len(),
         0,
@@ -205,7 +205,7 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
             .cli
             .run(&words("silence add --label team=none --for 1h"))
             .err
-            .contains("no monitor or heartbeat matches")
+            .contains("no existing monitor or heartbeat matches")
     );
 }
 

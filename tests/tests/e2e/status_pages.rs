@@ -62,10 +62,10 @@ fn a_page_is_made_changed_and_removed_by_flags() {
         "{refused:#?}"
     );
     for said in [
-        "--monitors: there is no monitor or heartbeat `ghost`",
-        "--monitors: there is no monitor or heartbeat `spectre`",
+        "--monitors: monitor or heartbeat `ghost` does not exist",
+        "--monitors: monitor or heartbeat `spectre` does not exist",
         "--logo: none.png cannot be read",
-        "--accent: `red` is no colour",
+        "--accent: `red` is not a valid color",
     ] {
         assert!(refused.err.contains(said), "{said}: {refused:#?}");
     }
@@ -128,7 +128,7 @@ fn a_page_is_made_changed_and_removed_by_flags() {
     cli.ok(&["heartbeat", "remove", "nightly"]);
     let doctor = cli.run(&["doctor"]).out;
     assert!(
-        doctor.contains("status page acme-inc shows nothing any more"),
+        doctor.contains("status page acme-inc has no monitors left"),
         "{doctor}"
     );
     cli.ok(&["status-page", "remove", "acme-inc"]);
@@ -184,7 +184,7 @@ fn posts_are_written_as_texts_from_files_and_from_other_programs() {
     );
     assert!(shown.contains("\n         @all: es läuft\n"), "{shown}");
     let removed = cli.ok(&[&post[..], &["--remove", "1"]].concat());
-    assert_eq!(removed, "removed post 1 of acme\n");
+    assert_eq!(removed, "removed post 1 from acme\n");
     let posts = &lasting(&cli, "acme")["posts"];
     let texts: Vec<_> = posts
         .as_array()
@@ -209,7 +209,7 @@ fn posts_are_written_as_texts_from_files_and_from_other_programs() {
         (
             &["--status", "resolved", "--text", "@all"],
             1,
-            "goes through --text -",
+            "pipe it to --text -",
         ),
         (&["--remove", "7"], 3, "`7`"),
     ] {
@@ -242,7 +242,7 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     let refused = cli.run(&["apply", "-f", "conf"]);
     assert_eq!(refused.code, 1, "{refused:#?}");
     for said in [
-        "conf/pages.yaml:4:39: status page acme: monitors: there is no monitor or heartbeat `shpo`",
+        "conf/pages.yaml:4:39: status page acme: monitors: monitor or heartbeat `shpo` does not exist",
         "conf/pages.yaml:5:11: status page acme: logo: brand.png cannot be read",
     ] {
         assert!(refused.err.contains(said), "{said}: {refused:#?}");

@@ -56,7 +56,7 @@ fn two_hundred_outages_are_at_most_eight_messages_that_count_all() {
     assert!(texts.len() <= 8, "{texts:#?}");
     let list = scene.up.url("/incidents");
     assert!(
-        texts[5].contains("Down now: ") && texts[5].ends_with(&list),
+        texts[5].contains("Total down now: ") && texts[5].ends_with(&list),
         "{texts:#?}"
     );
 

@@ -39,8 +39,8 @@ fn a_token_reaches_as_far_as_its_role_until_it_is_revoked() {
     assert_eq!(with_token(viewer, &["monitor", "list"]).code, 0);
     let refused = with_token(viewer, &add);
     assert_eq!(refused.code, 5, "{refused:#?}");
-    let said = "error: a token of role viewer may not change anything\n\
-                hint: use a token of role admin or editor\n";
+    let said = "error: permission denied: the viewer role cannot make changes\n\
+                hint: use a token with the admin or editor role\n";
     assert_eq!(refused.err, said);
     assert_eq!(with_token(&editor, &add).code, 0);
     for denied in [
@@ -58,7 +58,7 @@ fn a_token_reaches_as_far_as_its_role_until_it_is_revoked() {
 
     let twice = cli.run(&["token", "add", "--role", "viewer", "--label", "wall"]);
     assert_eq!(
-        (twice.code, twice.err.contains("exists already")),
+        (twice.code, twice.err.contains("already exists")),
         (1, true)
     );
     cli.ok(&["token", "revoke", "wall"]);
@@ -71,8 +71,11 @@ fn a_token_reaches_as_far_as_its_role_until_it_is_revoked() {
     cli.ok(&["token", "revoke", "context.toml"]);
     let last = with_token(&admin, &["token", "revoke", "anna"]);
     assert_eq!(last.code, 1, "{last:#?}");
-    assert!(last.err.contains("last good one"), "{last:#?}");
-    assert!(last.err.contains("\nhint: make another first"), "{last:#?}");
+    assert!(last.err.contains("last valid admin token"), "{last:#?}");
+    assert!(
+        last.err.contains("\nhint: create another one first"),
+        "{last:#?}"
+    );
     assert_eq!(with_token(&admin, &["token", "list"]).code, 0);
 }
 
@@ -134,7 +137,7 @@ fn a_region_is_shown_as_it_is_called_and_stays_while_something_uses_it() {
     assert_eq!(cli.run(&["region", "add", "eu-north"]).code, 1);
     let wrong = cli.run(&["region", "add", "EU North"]);
     assert!(
-        wrong.code == 1 && wrong.err.contains("lower-case letters"),
+        wrong.code == 1 && wrong.err.contains("lowercase letters"),
         "{wrong:#?}"
     );
     cli.ok(&["region", "set", "eu-north", "--display-name", ""]);
@@ -160,15 +163,12 @@ fn a_region_is_shown_as_it_is_called_and_stays_while_something_uses_it() {
     ]);
     let used = cli.run(&["region", "remove", "eu-north"]);
     assert_eq!(used.code, 1, "{used:#?}");
-    assert!(
-        used.err.contains("in use by the monitors site"),
-        "{used:#?}"
-    );
+    assert!(used.err.contains("in use by monitor site"), "{used:#?}");
     cli.ok(&["monitor", "remove", "site"]);
     cli.ok(&["region", "remove", "eu-north"]);
     assert_eq!(cli.run(&["region", "remove", "eu-north"]).code, 3);
     let agents = cli.run(&["region", "remove", "us-east"]);
-    assert!(agents.err.contains("the agents us-east-1"), "{agents:#?}");
+    assert!(agents.err.contains("by agent us-east-1"), "{agents:#?}");
     assert!(agents.err.contains("agent revoke"), "{agents:#?}");
     cli.ok(&["agent", "revoke", "us-east-1"]);
     assert_eq!(
@@ -176,7 +176,7 @@ fn a_region_is_shown_as_it_is_called_and_stays_while_something_uses_it() {
         "revoked"
     );
     let tokens = cli.run(&["region", "remove", "us-east"]);
-    assert!(tokens.err.contains("the agent tokens"), "{tokens:#?}");
+    assert!(tokens.err.contains("in use by agent token "), "{tokens:#?}");
     let tokens = cli.rows(&["agent", "token", "list"]);
     cli.ok(&[
         "agent",

@@ -49,7 +49,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     assert_eq!(warning["reason"]["code"], "latency");
     let mail = scene.wait_for_mail("SLOW: ", &place(&url));
     let text = mail.text.unwrap_or_default();
-    assert!(text.contains("over 700ms"), "{text}");
+    assert!(text.contains("exceeding 700ms"), "{text}");
     assert_eq!(scene.monitor("shop")["status"], "degraded");
 
     target.behave(Behaviour::well());

@@ -85,10 +85,15 @@ fn a_cursor_of_another_coordinator_is_refused_with_the_oldest_good_one() {
         let refused = scene.cli.run(&["watch", "--since-cursor", wrong]);
         assert_eq!(refused.code, 1, "{refused:#?}");
         assert!(
-            refused.err.contains("is no cursor of this coordinator"),
+            refused
+                .err
+                .contains("cursor is not valid for this coordinator"),
             "{refused:#?}"
         );
-        assert!(refused.err.contains("\nhint: go on from "), "{refused:#?}");
+        assert!(
+            refused.err.contains("\nhint: resume from cursor "),
+            "{refused:#?}"
+        );
     }
     let out = scene.up.folder().join("watch");
     let viewer = scene

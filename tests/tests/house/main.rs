@@ -7,6 +7,7 @@
 mod bans;
 mod files;
 mod layers;
+mod links;
 mod style;
 mod text;
 

@@ -108,7 +108,7 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:9.3} {:?}", self.at.as_secs_f64(), self.kind)?;
         match self.until {
-            FOR_EVER => write!(f, " for ever"),
+            FOR_EVER => write!(f, " forever"),
             until if until > self.at => write!(f, " for {:.1?}", until - self.at),
             _ => Ok(()),
         }

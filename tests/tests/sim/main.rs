@@ -68,13 +68,13 @@ const SHOWN: usize = 3;
 
 #[derive(Parser)]
 struct Flags {
-    /// How many seeds run, without the mutants.
+    /// Number of seeds to run; skips the mutants [default: 2500]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// The first of them.
+    /// First seed to run; skips the mutants [default: 0]
     #[arg(long)]
     first_seed: Option<u64>,
-    /// Prints every event of the first seed, with the fewest faults that break it.
+    /// Print every event of the first seed, with only the faults needed to reproduce its failure
     #[arg(long)]
     trace: bool,
 }
@@ -119,7 +119,7 @@ fn are_clean(seeds: &[u64]) -> bool {
     let reports = in_parallel(seeds, |&seed| {
         let report = run(seed, None);
         if let Some(violation) = &report.violation {
-            println!("seed {seed} breaks: {}", violation.promise);
+            println!("seed {seed} failed: {}", violation.promise);
         }
         report
     });
@@ -128,7 +128,7 @@ fn are_clean(seeds: &[u64]) -> bool {
     for (place, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
         assert!(
             place >= REPEATED || run(seed, None).hash == report.hash,
-            "two runs differ"
+            "two runs of seed {seed} produced different traces"
         );
         report.hash.hash(&mut hash);
         for (situation, count) in &report.counts {
@@ -147,21 +147,21 @@ fn are_clean(seeds: &[u64]) -> bool {
         .map(|report| report.simulated.as_secs_f64())
         .sum();
     println!(
-        "{:.1} hours in {took:.1?}: {:.0} simulated seconds per CPU-second",
+        "{:.1} simulated hours in {took:.1?}: {:.0} simulated seconds per CPU-second",
         simulated / 3600.0,
         simulated / cpu.as_secs_f64().max(0.01)
     );
     println!(
-        "seeds: {} clean, {} failed; trace hash {:016x}",
+        "seeds: {} passed, {} failed; trace hash {:016x}",
         seeds.len() - failed.len(),
         failed.len(),
         hash.finish()
     );
     if seeds.len() as u64 >= DEFAULT_SEEDS {
-        assert!(simulated / 3600.0 >= HOURS_MIN, "too few hours");
+        assert!(simulated / 3600.0 >= HOURS_MIN, "too little simulated time");
         assert!(
             counts.into_keys().eq(SITUATIONS),
-            "a situation was never reached"
+            "an expected scenario was never reached"
         );
     }
     failed.is_empty()
@@ -189,14 +189,14 @@ fn show(seed: u64, with_trace: bool) -> bool {
     print!("\n{world}");
     if let Some(broken) = simulation::run(&world, None, with_trace).violation {
         println!(
-            "{:11.3} BROKEN: {} ({})",
+            "{:11.3} VIOLATION: {} ({})",
             broken.at.as_secs_f64(),
             broken.promise,
             broken.about
         );
-        println!("  every event: tests/run sim --first-seed {seed} --trace\n");
+        println!("  to print every event, run: tests/run sim --first-seed {seed} --trace\n");
     } else {
-        println!("seed {seed} is clean");
+        println!("seed {seed} passed");
     }
     promise.is_none()
 }
@@ -219,7 +219,7 @@ fn catch_all_mutants(seeds: &[u64]) -> bool {
             Some((seed, violation)) => {
                 println!("mutant: {name}\n  seed {seed}: {}", violation.promise)
             }
-            None => println!("mutant: {name}\n  SURVIVES"),
+            None => println!("mutant: {name}\n  SURVIVED"),
         }
     }
     let count = caught.iter().flatten().count();

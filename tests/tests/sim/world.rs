@@ -189,7 +189,7 @@ impl fmt::Display for World {
         for monitor in &self.monitors {
             writeln!(f, "  {}", describe(&monitor.spec))?;
         }
-        writeln!(f, "  in {:?} of trouble all is well but for:", self.trouble)?;
+        writeln!(f, "  faults during {:?}:", self.trouble)?;
         self.faults
             .iter()
             .try_for_each(|fault| writeln!(f, "  {fault}"))

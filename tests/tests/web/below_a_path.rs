@@ -59,7 +59,7 @@ impl Scene {
 /// The two ways of the documentation, with the path passed on and with it cut off, each beside what it
 /// says of pings.
 fn ways() -> [String; 2] {
-    let blocks = docs::blocks("operations/deployment.md", "nginx");
+    let blocks = docs::blocks("operations/reverse-proxy-and-tls.md", "nginx");
     let [whole, cut_off, pings] = blocks.as_slice() else {
         panic!("other blocks than expected: {blocks:#?}");
     };
@@ -104,7 +104,7 @@ fn a_monitor_turns(scene: &Scene, browser: &Browser) {
     assert!(link.starts_with(&scene.url("/incidents/")), "{link}");
     let shown = get(&scene.url("/demo/state")).unwrap().body;
     assert!(shown.contains(&scene.url("/incidents/")), "{shown}");
-    scene.up.cli().ok(&["demo", "mend"]);
+    scene.up.cli().ok(&["demo", "fix"]);
     wait::until_true("the open page shows the end", SOON, || {
         verdict_is("All monitors are up")
     });
@@ -177,8 +177,8 @@ fn no_page_below_a_path_leads_or_reaches_out_of_it() {
     let browser = Browser::start();
     for (path, title) in [
         ("/sign-in", "Sign in"),
-        ("/sign-in/none", "This link does not work"),
-        ("/demo", "Vigilmon demonstration"),
+        ("/sign-in/none", "This link is not valid"),
+        ("/demo", "Vigilmon demo"),
     ] {
         leads_to(&scene, &browser, &scene.url(path));
         assert_eq!(browser.text("h1"), title);
@@ -197,7 +197,7 @@ fn no_page_below_a_path_leads_or_reaches_out_of_it() {
         "demo-api",
         "demo-job",
         "Edit demo-job",
-        "Add a heartbeat",
+        "New heartbeat",
         "3 agents connected",
         "Not found",
     ] {

@@ -51,7 +51,7 @@ fn a_newcomer_sees_the_site_break_be_explained_and_mend_without_a_reload() {
     wait::until_true("both are down", SOON, || {
         verdict_is(&browser, "All monitors are down")
     });
-    up.cli().ok(&["demo", "mend"]);
+    up.cli().ok(&["demo", "fix"]);
     wait::until_a_command_says("one is up again", SOON, || is_down(&up) < 2);
     wait::until_true("the page shows the mend", PAGE_WITHIN, || {
         !verdict_is(&browser, "All monitors are down")
@@ -73,14 +73,18 @@ fn a_newcomer_sees_the_site_break_be_explained_and_mend_without_a_reload() {
     wait::until_true("the incident is shown", SOON, || {
         browser
             .text(".ledger")
-            .contains("nothing would have opened")
+            .contains("no incident would have opened")
     });
-    assert!(browser.text(".rule").contains("2 of 3 needed (majority)"));
+    assert!(
+        browser
+            .text(".rule")
+            .contains("quorum is 2 of 3 (majority)")
+    );
     wait::until_true("its message is told", SOON, || {
         browser.text(".deliveries").contains("demo-inbox")
     });
 
-    up.cli().ok(&["demo", "mend"]);
+    up.cli().ok(&["demo", "fix"]);
     wait::until_true("the incident's page shows the end", SOON, || {
         browser.text(".lead").contains("resolved")
     });
@@ -101,8 +105,8 @@ fn one_region_that_fails_alone_is_shown_as_that() {
         verdict_is(&browser, "All monitors are failing in some regions")
     });
     assert!(browser.text(".monitors .why").contains("US-East, 1 of 3"));
-    let said = up.cli().ok(&["demo", "mend"]);
-    assert_eq!(said.trim(), "the site is well");
+    let said = up.cli().ok(&["demo", "fix"]);
+    assert_eq!(said.trim(), "the site is healthy");
     wait::until_true("the page says so", SOON, || {
         verdict_is(&browser, "All monitors are up")
     });
@@ -198,7 +202,7 @@ fn a_link_works_once_and_a_message_s_link_leads_through_the_sign_in() {
 
     let link = sign_in(&up, &browser, &[]);
     browser.open(&link);
-    assert_eq!(browser.text("h1"), "This link was used already");
+    assert_eq!(browser.text("h1"), "This link has already been used");
     assert_eq!(get(&link).unwrap().status, 410);
     assert_eq!(get(&up.url("/")).unwrap().status, 303);
     let forged = ask(Method::GET, &up.url("/"), &[("host", "evil.example")]);

@@ -116,7 +116,7 @@ fn whoever_follows_a_tutorial_in_the_browser_is_told_of_an_outage_and_its_end() 
     heading_is(&browser, "Our shop");
     let reader = Browser::start();
     reader.open(&browser.text("#page-url"));
-    heading_is(&reader, "All systems are working");
+    heading_is(&reader, "All systems operational");
     reader.eval("window.same = true");
 
     databases.redis.stop();
@@ -130,10 +130,10 @@ fn whoever_follows_a_tutorial_in_the_browser_is_told_of_an_outage_and_its_end() 
     let shows = |what: &str| {
         wait::until_true(what, PAGE_WITHIN, || reader.text("h1") == what);
     };
-    shows("Our systems are down");
+    shows("Major outage");
     databases.redis.start_again();
     told("incident.resolved");
-    shows("All systems are working");
+    shows("All systems operational");
     assert_eq!(reader.eval("window.same"), true, "it was not loaded anew");
     assert_eq!(reader.errors(), [""; 0]);
     assert_eq!(browser.errors(), [""; 0]);
@@ -186,6 +186,6 @@ fn a_url_and_a_mail_address_are_enough_to_be_told() {
     arrives("UP: ");
     browser.open(&up.url("/monitors/app"));
     let uptime = browser.text(".uptime dd");
-    assert!(uptime.contains('%') && uptime != "100 %", "{uptime}");
+    assert!(uptime.contains('%') && uptime != "100%", "{uptime}");
     assert_eq!(browser.errors(), [""; 0]);
 }

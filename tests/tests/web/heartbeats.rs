@@ -48,10 +48,14 @@ fn a_heartbeat_is_added_in_the_browser_goes_up_by_a_ping_and_down_by_silence() {
     browser.press(".empty .button");
     add(&browser, "-", "often");
     wait::until_true("what is wrong is said", SOON, || {
-        browser.text(".problem").contains("not saved")
+        browser.text(".problem").contains("Not saved")
     });
-    assert!(browser.text("#every-wrong").contains("not a duration"));
-    assert!(browser.text("#name-wrong").contains("cannot be a name"));
+    assert!(
+        browser
+            .text("#every-wrong")
+            .contains("not a valid duration")
+    );
+    assert!(browser.text("#name-wrong").contains("not a valid name"));
     let kept = browser.eval("document.getElementById('every').value");
     assert_eq!(kept, "often");
     let refused = browser.errors();
@@ -120,7 +124,7 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
         let url = browser.text("#ping-url");
         !url.is_empty() && url != former
     });
-    assert!(browser.text(".ping-url").contains("counts until"));
+    assert!(browser.text(".ping-url").contains("is valid until"));
     for url in [&former, &browser.text("#ping-url")] {
         assert_eq!(get(url).unwrap().status, 200);
     }
@@ -132,7 +136,7 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     let html = viewer.eval("document.documentElement.innerHTML");
     assert!(!html.as_str().unwrap().contains("/ping/"));
     viewer.open(&up.url("/heartbeats/new"));
-    assert_eq!(viewer.text("h1"), "Not allowed");
+    assert_eq!(viewer.text("h1"), "Permission denied");
 
     browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
     browser.press("form[action$='/remove'] input[name=sure]");
@@ -170,9 +174,11 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     );
     browser.press("#edit button");
     wait::until_true("what is wrong is said", SOON, || {
-        browser.text("#grace-wrong").contains("not a duration")
+        browser
+            .text("#grace-wrong")
+            .contains("not a valid duration")
     });
-    assert!(browser.text("#name-wrong").contains("cannot be a name"));
+    assert!(browser.text("#name-wrong").contains("not a valid name"));
     let focus = browser.eval("document.activeElement.id");
     assert_eq!(focus, "name", "the first that is wrong is at hand");
     fill(&browser, &[("name", "nightly import"), ("grace", "5m")]);
@@ -205,7 +211,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     wait::until_true("it is too late", SOON, || {
         browser
             .text(".too-late")
-            .contains("somebody else changed it")
+            .contains("someone else changed these settings")
     });
     assert!(browser.text(".over").contains("3h → –"));
     assert_eq!(

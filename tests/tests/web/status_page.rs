@@ -36,21 +36,21 @@ fn readers_see_an_outage_a_notice_and_the_end_without_a_reload() {
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));
     wait::until_true("all is well", SOON, || {
-        browser.text("h1") == "All systems are working"
+        browser.text("h1") == "All systems operational"
     });
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
     wait::until_a_command_says("it is down", SOON, || is_down(&up));
     wait::until_true("the open page says so", PAGE_WITHIN, || {
-        browser.text("h1").contains("down")
+        browser.text("h1").contains("outage")
     });
     wait::until_true("its length is told", PAGE_WITHIN, || {
         browser.text("details").contains("Outages: 1")
     });
-    up.cli().ok(&["demo", "mend"]);
+    up.cli().ok(&["demo", "fix"]);
     wait::until_true("the open page shows the end", SOON, || {
-        browser.text("h1") == "All systems are working"
+        browser.text("h1") == "All systems operational"
     });
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
     assert_eq!(browser.errors(), [""; 0]);

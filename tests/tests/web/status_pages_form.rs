@@ -135,7 +135,7 @@ fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
     let picked = "document.querySelector('.colour [type=color]').value";
     assert_eq!(browser.eval(picked), "#ffd400");
     choose_logo(&browser, 100_001);
-    assert!(browser.text("#logo-wrong").contains("It has 101 kB"));
+    assert!(browser.text("#logo-wrong").contains("The file is 101 kB"));
     choose_logo(&browser, 100_000);
     let logo = "document.querySelector('[name=logo]').value.length";
     wait::until_true("the logo is read", SOON, || {
@@ -145,13 +145,13 @@ fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
     browser.press("#form button.main");
 
     wait::until_true("what is wrong is said", SOON, || {
-        browser.text(".problem").contains("Nothing is saved yet")
+        browser.text(".problem").contains("Not saved")
     });
     for (field, why) in [
         ("name", "such as my-acme"),
-        ("monitors", "there is no monitor or heartbeat `nothing`"),
-        ("accent", "hard to read"),
-        ("host", "is no name that a page can have"),
+        ("monitors", "monitor or heartbeat `nothing` does not exist"),
+        ("accent", "too little contrast"),
+        ("host", "cannot be used as a custom domain"),
     ] {
         let wrong = browser.text(&format!("#{field}-wrong"));
         assert!(wrong.contains(why), "{field}: {wrong}");
@@ -202,7 +202,7 @@ fn who_edits_too_late_sees_what_saving_would_change() {
     wait::until_true("it says that somebody was faster", SOON, || {
         browser
             .text(".too-late")
-            .contains("somebody else changed it")
+            .contains("someone else changed these settings")
     });
     let over = browser.text(".over");
     for part in [
@@ -253,12 +253,12 @@ fn readers_are_told_something_and_viewers_cannot() {
     let forms = "document.querySelectorAll('main form, main a[href$=edit]').length";
     assert_eq!(viewer.eval(forms), 0);
     viewer.open(&up.url("/new/status-page"));
-    assert_eq!(viewer.text("h1"), "Not allowed");
+    assert_eq!(viewer.text("h1"), "Permission denied");
 
     unfold(&browser);
     browser.press(".posts form button");
     wait::until_true("it is taken back", SOON, || {
-        browser.text("main").contains("None yet")
+        browser.text("main").contains("No posts yet")
     });
     unfold(&browser);
     browser.press("form[action$='/remove'] input[name=sure]");

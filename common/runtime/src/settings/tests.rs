@@ -48,12 +48,12 @@ fn everything_wrong_with_a_file_is_said_at_once_with_its_lines() {
     let said = complaints(&settings.finish());
     let begins = [
         "/etc/x/x.toml:3: ",
-        "/etc/x/x.toml:2: listen: is a number; write a text",
-        "/etc/x/x.toml:5: http.port: is a text; write a whole number",
-        "/etc/x/x.toml:6: http.list: is a list; write a list of texts",
-        "/etc/x/x.toml:10: region[0].name: is a number with a fraction; write a text",
-        "/etc/x/x.toml:1: lisen: is not known; known here: listen",
-        "/etc/x/x.toml:7: foreign: is not known",
+        "/etc/x/x.toml:2: listen: found an integer; use a quoted string",
+        "/etc/x/x.toml:5: http.port: found a string; use an integer",
+        "/etc/x/x.toml:6: http.list: found a list; use a list of strings",
+        "/etc/x/x.toml:10: region[0].name: found a floating-point number; use a quoted string",
+        "/etc/x/x.toml:1: lisen: unknown setting; valid keys: listen",
+        "/etc/x/x.toml:7: foreign: unknown setting",
     ];
     for begin in begins {
         assert!(
@@ -75,17 +75,17 @@ fn a_section_that_is_written_as_a_value_is_explained_and_the_other_way_round() {
     let said = complaints(&settings.finish());
     assert!(
         said.iter()
-            .any(|said| said.contains(":1: http: is not known; it is a section")),
+            .any(|said| said.contains(":1: http: unknown setting; this is a section")),
         "{said:?}"
     );
     assert!(
         said.iter()
-            .any(|said| said.contains(":2: data: is a section here")),
+            .any(|said| said.contains(":2: data: unexpected section")),
         "{said:?}"
     );
     assert!(
         said.iter()
-            .any(|said| said.contains(":3: empty: is not known")),
+            .any(|said| said.contains(":3: empty: unknown setting")),
         "{said:?}"
     );
 }
@@ -114,7 +114,7 @@ fn flags_go_over_the_file_and_say_so() {
 #[test]
 fn a_file_that_cannot_be_read_is_named() {
     let settings = Settings::read(Path::new("/nowhere/x.toml"));
-    assert!(complaints(&settings.finish())[0].starts_with("/nowhere/x.toml: cannot read it"));
+    assert!(complaints(&settings.finish())[0].starts_with("/nowhere/x.toml: cannot read the file"));
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn values_in_quotes_and_single_texts_are_taken_as_templates_write_them() {
 fn a_character_that_looks_like_another_is_named() {
     let said = complaints(&parse("listen = “a:1”\n").finish());
     assert!(
-        said[0].contains("its character 10 is a typographic quote (U+201C)"),
+        said[0].contains("character 10 of the line is a typographic quote (U+201C)"),
         "{said:?}"
     );
 }

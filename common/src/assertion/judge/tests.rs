@@ -87,9 +87,9 @@ fn the_first_failure_is_the_reason_and_all_are_in_the_evidence() {
     assert_eq!(
         verdict.assertions,
         [
-            "status 2xx: failed, was 503",
-            "contains fine: failed, the body does not contain it",
-            r#"json $.status == "ok": failed, was "degraded""#,
+            "status 2xx: failed, got 503",
+            "contains fine: failed, not found in the body",
+            r#"json $.status == "ok": failed, got "degraded""#,
             "json $.status exists: ok",
         ]
     );
@@ -104,7 +104,7 @@ fn a_keyword_that_misses_by_white_space_says_so_and_names_the_json_assertion() {
     let verdict = judge(&spec, &answer(200, r#"{"app": "x", "status": "ok"}"#));
     let (code, text) = down(&verdict);
     assert_eq!(code, ReasonCode::HttpBody);
-    assert!(text.contains("white space"), "{text}");
+    assert!(text.contains("whitespace"), "{text}");
     assert!(
         verdict.hint.contains(r#"--json '$.status == "ok"'"#),
         "{}",
@@ -265,12 +265,12 @@ fn headers_are_met_with_or_without_their_parameters() {
         down(&expect("content-type: text/html")),
         (
             ReasonCode::HttpHeader,
-            "content-type is `application/json; charset=utf-8`, not `text/html`"
+            "header content-type is `application/json; charset=utf-8`, expected `text/html`"
         )
     );
     assert_eq!(
         down(&expect("x-cache: HIT")),
-        (ReasonCode::HttpHeader, "no header x-cache")
+        (ReasonCode::HttpHeader, "header x-cache is missing")
     );
 }
 
@@ -306,10 +306,10 @@ fn latency_degrades_before_it_fails() {
     assert_eq!(after(1000), Outcome::Up);
     let (warning, critical, failed) = (after(1400), after(3100), after(5200));
     assert!(matches!(&warning, Outcome::Degraded(r) if r.code == ReasonCode::Latency));
-    assert_eq!(text(&warning), "took 1.40 s, over 1s (warning)");
-    assert_eq!(text(&critical), "took 3.10 s, over 3s (critical)");
+    assert_eq!(text(&warning), "took 1.40 s, exceeding 1s (warning)");
+    assert_eq!(text(&critical), "took 3.10 s, exceeding 3s (critical)");
     assert!(failed.is_down());
-    assert_eq!(text(&failed), "took 5.20 s, over 5s");
+    assert_eq!(text(&failed), "took 5.20 s, exceeding 5s");
 }
 
 #[test]

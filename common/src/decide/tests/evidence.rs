@@ -47,7 +47,10 @@ fn every_assigned_region_stands_in_the_evidence_with_its_vote_age_and_result() {
             ("eu-north", Standing::Abstaining, false),
         ]
     );
-    assert_eq!(evidence.regions[3].because, "no agent checks it");
+    assert_eq!(
+        evidence.regions[3].because,
+        "no agent is checking the monitor"
+    );
     let agent = &evidence.regions[0].agents[0];
     assert_eq!(
         (agent.age, agent.run_length, agent.run_started),
@@ -56,11 +59,11 @@ fn every_assigned_region_stands_in_the_evidence_with_its_vote_age_and_result() {
     assert_eq!(agent.reason.as_ref().unwrap().status_code, Some(503));
     assert_eq!(
         evidence.rule,
-        "af-south, ap-east, ap-southeast vote Down, 3 confirmed; 3 of 4 needed (majority)"
+        "af-south, ap-east, ap-southeast voted down (3 confirmed); quorum is 3 of 4 (majority)"
     );
     assert_eq!(
         evidence.otherwise,
-        "without any one of af-south, ap-east, ap-southeast, nothing would have opened"
+        "with 1 fewer confirmed down vote, no incident would have opened"
     );
 }
 
@@ -76,7 +79,7 @@ fn with_votes_to_spare_more_must_have_been_missing() {
     let evidence = last(&world);
     assert_eq!(
         evidence.otherwise,
-        "without 2 of af-south, ap-east, ap-southeast, it would have stayed regional"
+        "with 2 fewer confirmed down votes, the incident would have stayed regional"
     );
 }
 
@@ -109,22 +112,22 @@ fn each_decision_has_a_wording_of_its_own() {
     note(&mut world, TransitionKind::Resolved);
     let expected = [
         (
-            "af-south failed for 5m or more without a break, 3 of 3 heard (2 needed)",
-            "one other result from there within 5m, and nothing would have opened; 1 more \
-             confirmed Down, and it would have been global",
+            "af-south failed continuously for at least 5m, with 3 of 3 reporting (2 required)",
+            "with one different result from there within 5m, no incident would have opened; with \
+             1 more confirmed down vote, it would have been global",
         ),
         (
-            "af-south, ap-east vote Down, 2 confirmed; 2 of 3 needed (majority)",
-            "without any one of af-south, ap-east, it would have stayed regional",
+            "af-south, ap-east voted down (2 confirmed); quorum is 2 of 3 (majority)",
+            "with 1 fewer confirmed down vote, the incident would have stayed regional",
         ),
         (
-            "2 of 3 have voted Up for 1m: the others cannot make 2",
-            "with one Up vote fewer, it would have stayed global",
+            "2 of 3 voted up for 1m, so the remaining regions cannot reach the quorum of 2",
+            "with 1 fewer up vote, the incident would have stayed global",
         ),
         (
-            "no region votes Down, 3 of 3 vote Up (2 needed), and every named region has voted \
-             Up since its last Down",
-            "with one Down vote, or fewer than 2 Up votes, it would have stayed open",
+            "no down votes, 3 of 3 voting up (2 required), and every affected region has voted up \
+             since its last down vote",
+            "with one down vote, or fewer than 2 up votes, the incident would have stayed open",
         ),
     ];
     for ((rule, otherwise), expected) in rules.iter().zip(expected) {
@@ -145,8 +148,8 @@ fn an_unobserved_end_says_that_nobody_saw_it_up() {
     let evidence = last(&world);
     assert_eq!(
         evidence.rule,
-        "no region votes Down, 2 of 3 vote Up (2 needed), and nothing was heard from af-south \
-         for 10m or more: nobody saw it up there"
+        "no down votes, 2 of 3 voting up (2 required), and no results from af-south for at least \
+         10m, so recovery was not observed there"
     );
 }
 
@@ -176,6 +179,6 @@ fn a_region_whose_agent_is_gone_is_stale_in_an_incident_not_passing() {
     let gone = &evidence.regions[2];
     assert_eq!(
         (gone.standing, gone.because.as_str()),
-        (Standing::Stale, "its agent has been away for 12s")
+        (Standing::Stale, "its agent has been disconnected for 12s")
     );
 }

@@ -101,6 +101,6 @@ fn that_it_stays_down_after_flapping_is_told_once() {
     let mut world = flapping();
     world.pass_seeing(secs(3 * 3600), &[down(), down(), down()]);
     let last = world.last_incident().transitions.pop().unwrap();
-    assert_eq!(last.note, "down again, and it has stayed down");
+    assert_eq!(last.note, "down again and staying down");
     assert_eq!(world.transitions(), [Flapping]);
 }

@@ -26,7 +26,7 @@ fn below_the_floor_a_monitor_is_unknown_and_says_how_many_were_heard() {
     world.hear(0, &Outcome::Up);
     let view = world.state.view(world.now);
     assert_eq!(view.status, Status::Unknown);
-    assert_eq!(view.reason, "1 of 3 regions heard; 2 needed");
+    assert_eq!(view.reason, "1 of 3 regions reporting; 2 required");
     world.hear(1, &Outcome::Up);
     assert_eq!(world.status(), Status::Up);
 }
@@ -166,7 +166,7 @@ fn the_view_says_what_fails_since_when_and_how_many_are_needed() {
     world.hear(1, &down());
     let view = world.state.view(world.now);
     let clock = &since.to_rfc3339()[11..16];
-    let text = format!("1 of 4 failing since {clock} (ap-east); 3 needed");
+    let text = format!("1 of 4 regions failing since {clock} (ap-east); 3 required");
     assert_eq!(view.reason, text);
     assert_eq!((view.failing_since, view.required), (Some(since), 3));
     world.pass(secs(1));
@@ -196,7 +196,7 @@ fn the_view_shows_every_assigned_region_and_why_it_has_no_vote() {
             (Standing::Passing, ""),
             (
                 Standing::Stale,
-                "its newest result is 1m15s old, more than 1m15s"
+                "its latest result is 1m15s old (limit: 1m15s)"
             ),
             (Standing::Abstaining, "inconclusive: too many checks"),
             (Standing::Abstaining, "no vote yet"),

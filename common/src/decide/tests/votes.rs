@@ -275,7 +275,7 @@ fn a_quarantined_region_without_a_fresh_result_is_not_said_to_see_it_up() {
         let reason = world.state.view(world.now).regions.remove(0).reason;
         assert_eq!(
             reason.unwrap().text,
-            format!("the region is quarantined; it sees: {sees}")
+            format!("the region is quarantined; it reports: {sees}")
         );
         world.pass(secs(300));
     }

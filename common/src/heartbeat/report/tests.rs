@@ -91,15 +91,15 @@ fn of_several_parameters_the_worst_counts() {
 
 #[test]
 fn what_is_not_understood_is_named_once_with_what_is() {
-    let state = "its status is not understood: write up, down or start";
+    let state = "ignored invalid status: use up, down or start";
     assert_eq!(said("status=purple&status=green"), [state]);
     // A number may be an exit code, where 1 is bad, or a truth value, where it is good.
     assert_eq!(said("status=1"), [state]);
     assert_eq!(
         said("exit_code=many&success=perhaps"),
         [
-            "its exit_code is not understood: write a whole number",
-            "its success is not understood: write true or false"
+            "ignored invalid exit_code: use an integer",
+            "ignored invalid success: use true or false"
         ]
     );
     for nothing in [
@@ -117,13 +117,13 @@ fn what_is_not_understood_is_named_once_with_what_is() {
 fn a_variable_that_was_not_set_is_named() {
     assert_eq!(
         said("exit_code="),
-        ["its exit_code is empty, and may be an unset variable: write a whole number"]
+        ["ignored empty exit_code (possibly an unset variable): use an integer"]
     );
     assert_eq!(
         said("status=%22%22&success"),
         [
-            "its status is empty, and may be an unset variable: write up, down or start",
-            "its success is empty, and may be an unset variable: write true or false"
+            "ignored empty status (possibly an unset variable): use up, down or start",
+            "ignored empty success (possibly an unset variable): use true or false"
         ]
     );
     let form = Report::of_body(FORM, b"exit_code=");
@@ -138,7 +138,7 @@ fn json_that_was_put_together_badly_is_named() {
         let unclear = report.unclear.iter().map(ToString::to_string);
         unclear.collect::<Vec<_>>()
     };
-    let broken = ["its body is not JSON, so nothing in it counts"];
+    let broken = ["ignored the parameters in the body: invalid JSON"];
     for body in [
         "{'status': 'fail'}",
         r#"{"status": "fail",}"#,
@@ -181,7 +181,7 @@ fn a_run_is_named_as_other_monitors_name_it() {
         assert_eq!(rid(query).as_deref(), Some("a-1.b_2"), "{query}");
         assert_eq!(said(query), Vec::<String>::new(), "{query}");
     }
-    let bad = "without its rid, which takes 1 to 64 of A-Z a-z 0-9 . _ -";
+    let bad = "ignored invalid rid: use 1 to 64 characters from A-Z a-z 0-9 . _ -";
     assert_eq!(
         (rid("rid=a%20b"), said("rid=a%20b")),
         (None, vec![bad.to_owned()])
@@ -263,18 +263,18 @@ fn a_body_that_is_a_log_stays_one() {
 
 #[test]
 fn the_manual_names_every_parameter_and_every_word() {
-    let manual = include_str!("../../../../docs/monitoring/heartbeats.md");
+    let manual = include_str!("../../../../docs/getting-started/migrating.md");
     let section = manual.split("### Coming from another monitor").nth(1);
-    let table = section.unwrap().split("| from |").next().unwrap();
+    let table = section.unwrap().split("\n| Service |").next().unwrap();
     let rows = |means: &str| -> String {
         let rows = table.lines().filter(|line| line.contains(means));
         rows.collect()
     };
     for (word, signal) in WORDS {
         let means = match signal {
-            Signal::Success => "the job is done",
-            Signal::Start => "a run begins",
-            Signal::Fail | Signal::Exit(_) | Signal::Log => "it failed",
+            Signal::Success => "| Success",
+            Signal::Start => "| Start",
+            Signal::Fail | Signal::Exit(_) | Signal::Log => "| Failure",
         };
         assert!(rows(means).contains(&format!("`{word}`")), "{word}");
     }

@@ -85,7 +85,7 @@ pub struct Expected {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidSchedule {
     /// The expression.
-    #[error("`{given}` is no cron expression: {cause}")]
+    #[error("`{given}` is not a valid cron expression: {cause}")]
     Expression {
         /// What was given.
         given: String,
@@ -95,7 +95,7 @@ pub enum InvalidSchedule {
         spelling: Option<Box<Spelling>>,
     },
     /// The time zone.
-    #[error("`{0}` is no time zone of the IANA database")]
+    #[error("`{0}` is not a valid IANA time zone")]
     TimeZone(String),
 }
 

@@ -58,12 +58,14 @@ impl fmt::Display for Spelling {
 
 impl Spelling {
     /// What a remedy begins with that is a spelling.
-    pub(in crate::heartbeat) const REMEDY: &str = "write ";
+    pub(in crate::heartbeat) const REMEDY: &str = "use ";
 
     /// Reads the remedy of a refused schedule, so that it can be said as its reader writes it.
     #[must_use]
     pub fn of_remedy(remedy: &str) -> Option<Self> {
-        Self::of_flags(remedy.strip_prefix(Self::REMEDY)?)
+        // Coordinators before 0.2.0 start the remedy with `write`.
+        let flags = remedy.strip_prefix(Self::REMEDY);
+        Self::of_flags(flags.or_else(|| remedy.strip_prefix("write "))?)
     }
 
     fn of_flags(flags: &str) -> Option<Self> {
@@ -103,7 +105,7 @@ impl Spelling {
     #[must_use]
     pub fn fields(&self) -> String {
         let fields = match (&self.every, &self.cron, &self.tz) {
-            (Some(every), _, _) => format!("{every} as a period"),
+            (Some(every), _, _) => format!("an interval of {every}"),
             (_, cron, None) => cron.clone().unwrap_or_default(),
             (_, cron, Some(tz)) => {
                 format!(
@@ -143,7 +145,7 @@ pub(super) fn explain(text: &str, refused: String) -> Explained {
     if let ["@every", span, ..] = words[..] {
         let every = duration::parse(span).ok().map(|_| span.to_owned());
         return Explained {
-            cause: "`@every` is a period".to_owned(),
+            cause: "`@every` specifies an interval".to_owned(),
             spelling: every.map(|every| Spelling {
                 every: Some(every),
                 ..Spelling::default()
@@ -192,13 +194,16 @@ pub(super) fn explain(text: &str, refused: String) -> Explained {
 fn of_other_schedulers(text: &str) -> Option<Explained> {
     let inside = |name: &str| text.strip_prefix(name)?.strip_suffix(')');
     let (cause, spelling) = if let Some(times) = text.strip_prefix("OnCalendar=") {
-        let cause = "`OnCalendar=` is of a systemd timer";
+        let cause = "`OnCalendar=` is systemd timer syntax";
         (cause, calendars::systemd(times))
     } else if let Some(fields) = inside("cron(") {
-        let cause = "`cron(…)` is of Amazon EventBridge";
+        let cause = "`cron(…)` is Amazon EventBridge syntax";
         (cause, calendars::eventbridge(fields))
     } else {
-        ("`rate(…)` is a period", calendars::rate(inside("rate(")?))
+        (
+            "`rate(…)` specifies an interval",
+            calendars::rate(inside("rate(")?),
+        )
     };
     Some(Explained {
         cause: cause.to_owned(),
@@ -220,23 +225,24 @@ impl Line {
     fn frame<'a>(&mut self, text: &'a str) -> Vec<&'a str> {
         let bare = text.trim_matches(is_pasted);
         if bare != text.trim() {
-            self.found.push("quotes are no part of it".to_owned());
+            self.found.push("it must not include quotes".to_owned());
         }
         let mut words: Vec<&str> = bare.split_whitespace().collect();
         while let Some((name, value)) = words.first().and_then(|word| variable(word)) {
             if matches!(name, "CRON_TZ" | "TZ") {
                 let zone = value.trim_matches(is_pasted);
-                self.found.push(format!("`{name}=` is its time zone"));
+                self.found.push(format!("`{name}=` sets a time zone"));
                 self.time_zone = TimeZone::get(zone).ok().map(|_| zone.to_owned());
             } else {
-                self.found.push(format!("`{}=` is a variable", shown(name)));
+                self.found
+                    .push(format!("`{}=` sets an environment variable", shown(name)));
             }
             words.remove(0);
         }
         let comment = words.iter().position(|word| word.starts_with('#'));
         if let Some(at) = comment.filter(|at| *at > 0) {
             words.truncate(at);
-            self.found.push("`#` begins a comment".to_owned());
+            self.found.push("`#` starts a comment".to_owned());
         }
         words
     }
@@ -247,7 +253,7 @@ impl Line {
         let (comments, lines): (Vec<&str>, Vec<&str>) =
             lines.partition(|line| line.starts_with('#'));
         if !comments.is_empty() {
-            self.found.push("`#` begins a comment".to_owned());
+            self.found.push("`#` starts a comment".to_owned());
         }
         if lines.is_empty() {
             // It was switched off.
@@ -261,7 +267,7 @@ impl Line {
         let end = lines.iter().position(is_schedule).map(|at| at + 1);
         let kept = &lines[..end.unwrap_or(lines.len())];
         if kept.len() < lines.len() {
-            let more = "it has several lines, and each schedule is a heartbeat of its own";
+            let more = "it has multiple lines, and each schedule needs its own heartbeat";
             self.found.push(more.to_owned());
         }
         kept.join(" ")
@@ -279,17 +285,17 @@ impl Line {
         }
         let count = words.len();
         if length == 5 && count <= 7 && words.iter().all(|word| is_field(word)) {
-            let too_many = format!("it has {count} fields, not five");
+            let too_many = format!("it has {count} fields instead of 5");
             // Of the two fields for days one is `?` where there is a year, and `?` is nowhere else.
             let is_year = |word: &str| word.len() == 4 && word.starts_with("20");
             if count == 6 && (words[2] == "?" || words[4] == "?" || is_year(words[5])) {
                 self.found
-                    .push(format!("{too_many}: the last one is for years"));
+                    .push(format!("{too_many}: the last field is the year"));
                 words.truncate(5);
                 return None;
             }
             let and_years = if count == 7 {
-                ", the last one for years"
+                " and the last is the year"
             } else {
                 ""
             };
@@ -298,9 +304,9 @@ impl Line {
                 [.., "*"] if count == 6 => reading::read_parts(&words[..5]).ok().map(|read| read.0),
                 _ => None,
             };
-            let seconds = format!("the first one is for seconds{and_years}");
+            let seconds = format!("the first field is seconds{and_years}");
             self.found.push(match self.without_last {
-                Some(_) => format!("{too_many}: the last `*` is too many, or {seconds}"),
+                Some(_) => format!("{too_many}: either the last `*` is extra or {seconds}"),
                 None => format!("{too_many}: {seconds}"),
             });
             words.truncate(6);

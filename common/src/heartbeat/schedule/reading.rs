@@ -8,6 +8,7 @@ use jiff::civil::date;
 
 use super::fields::Fields;
 use super::pasted::{self, Explained};
+use crate::plural::counted;
 
 /// Names for expressions, as cron has them.
 const NAMED: [(&str, &str); 7] = [
@@ -71,7 +72,10 @@ pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields),
         }
     };
     let [minute, hour, day, month, weekday] = parts.as_slice() else {
-        return Err(format!("it has {}, not five", fields(parts.len())));
+        return Err(format!(
+            "it has {} instead of 5",
+            counted(parts.len(), "field")
+        ));
     };
     let mut fields = Fields {
         minutes: MINUTE.set(minute)?,
@@ -85,7 +89,7 @@ pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields),
     // Any day will do to begin with: what no date fits in forty years, none ever fits.
     let begin = date(2024, 1, 1).at(0, 0, 0, 0);
     if fields.first_from(begin).is_none() {
-        return Err("no date fits it, so it would never be due".to_owned());
+        return Err("it matches no date, so a ping would never be due".to_owned());
     }
     Ok((parts.join(" "), fields))
 }
@@ -118,22 +122,19 @@ pub(super) fn is_name(word: &str) -> bool {
     MONTHS.iter().chain(&WEEKDAYS).any(begins) || word.eq_ignore_ascii_case("L")
 }
 
-fn fields(n: usize) -> String {
-    match n {
-        1 => "1 field".to_owned(),
-        n => format!("{n} fields"),
-    }
-}
-
 fn named(name: &str) -> Result<&'static str, String> {
     let lower = name.to_ascii_lowercase();
     if lower == "@reboot" {
-        return Err("`@reboot` is no time, so nothing says when a ping is due".to_owned());
+        return Err("`@reboot` has no fixed time, so a ping would never be due".to_owned());
     }
     let found = NAMED.into_iter().find(|(name, _)| *name == lower);
     found.map(|(_, expression)| expression).ok_or_else(|| {
         let known: Vec<&str> = NAMED.into_iter().map(|(name, _)| name).collect();
-        format!("`{}` is none of {}", shown(name), known.join(" "))
+        format!(
+            "`{}` is not a known shortcut ({})",
+            shown(name),
+            known.join(" ")
+        )
     })
 }
 
@@ -204,7 +205,7 @@ impl Field {
         };
         if from > to {
             return Err(format!(
-                "the {} range `{}` runs backwards, and cron refuses it or never runs the job",
+                "the {} range `{}` is reversed, so cron rejects it or never runs the job",
                 self.name,
                 shown(range)
             ));
@@ -263,7 +264,7 @@ impl Field {
         let step = is_number.then(|| text.parse().unwrap_or(usize::MAX));
         step.filter(|step| *step > 0).ok_or_else(|| {
             format!(
-                "the {} step `{}` is not a number from 1 on",
+                "the {} step `{}` is not a positive integer",
                 self.name,
                 shown(text)
             )
@@ -273,14 +274,14 @@ impl Field {
     fn value(&self, text: &str) -> Result<u8, String> {
         if text.eq_ignore_ascii_case("H") {
             return Err(format!(
-                "`H` is only known to what runs the job: write the {} that it picked",
+                "`H` is resolved by the job's scheduler: specify the {} that the scheduler chose",
                 self.name
             ));
         }
         if text.contains('~') {
             return Err(format!(
-                "the {} `{}` is picked at random by what runs the job: write the first one, and a \
-                 grace that reaches to the last",
+                "the {} `{}` is chosen at random by the job's scheduler: specify the start of the \
+                 range and a grace period that covers the rest",
                 self.name,
                 shown(text)
             ));
@@ -296,7 +297,7 @@ impl Field {
                 self.name,
                 shown(text),
                 match self.names.first() {
-                    Some(first) => format!("a name like {first} or a number"),
+                    Some(first) => format!("a name such as {first} or a number"),
                     None => "a number".to_owned(),
                 },
                 self.min,

@@ -84,23 +84,27 @@ impl HeartbeatState {
         match decided {
             Decided::Opened(Cause::Missed) => self.missed(now),
             Decided::Opened(Cause::Failed(ping)) => (
-                format!("the job said at {}: {}", at(ping.at, true), failure(ping)),
-                "a plain ping or exit code 0 would have been success".to_owned(),
+                format!(
+                    "failure ping received at {}: {}",
+                    at(ping.at, true),
+                    failure(ping)
+                ),
+                "a plain ping or exit code 0 would have counted as success".to_owned(),
             ),
             Decided::Opened(Cause::Overrun { rid, limit }) => (
                 self.overrun(*rid),
                 format!(
-                    "its end by {} would have been in time",
+                    "the run would have been on time if it had finished by {}",
                     at(*limit, self.tells_seconds())
                 ),
             ),
             Decided::Recovered { at: heard } => (
-                format!("a ping at {} says that the job is well", at(*heard, true)),
-                "without it, or had it said that the job failed, it would have stayed open"
+                format!("success ping received at {}", at(*heard, true)),
+                "without this ping, or with a failure ping, the incident would have stayed open"
                     .to_owned(),
             ),
             Decided::ByHand => (
-                "closed by hand although the job has not said since that it is well".to_owned(),
+                "resolved manually before the job reported success".to_owned(),
                 UNTIL_WELL.to_owned(),
             ),
             Decided::Paused => ("the heartbeat was paused".to_owned(), UNTIL_WELL.to_owned()),
@@ -115,7 +119,7 @@ impl HeartbeatState {
         let seconds = self.tells_seconds();
         let grace = match self.heartbeat.spec.grace {
             Duration::ZERO => String::new(),
-            grace => format!(", grace {}", duration::format(grace)),
+            grace => format!(", grace period {}", duration::format(grace)),
         };
         let since = match self.durable.last_ping {
             Some(ping) if !self.only_begins() => format!(
@@ -130,7 +134,7 @@ impl HeartbeatState {
             Schedule::Cron(cron) => {
                 let due = self.awaited.map_or(now, |awaited| awaited.due);
                 format!(
-                    "at {} by `{}` in {}",
+                    "at {} (`{}` in {})",
                     at(due, seconds),
                     cron.expression(),
                     cron.time_zone()
@@ -141,7 +145,7 @@ impl HeartbeatState {
         let wanted = self.wanted();
         (
             format!("{since}: expected {expected}{grace}"),
-            format!("{wanted} by {in_time} would have been in time"),
+            format!("{wanted} by {in_time} would have been on time"),
         )
     }
 
@@ -149,9 +153,14 @@ impl HeartbeatState {
     pub(super) fn silence(&self) -> String {
         let at = |time| at(time, self.tells_seconds());
         match (self.durable.last_ping, self.durable.last_verdict) {
-            (Some(_), None) if self.only_begins() => "runs begin, none has ended yet".to_owned(),
+            (Some(_), None) if self.only_begins() => {
+                "runs have started, but none has finished yet".to_owned()
+            }
             (Some(_), Some(said)) if self.only_begins() => {
-                format!("runs begin, none has ended since {}", at(said))
+                format!(
+                    "runs have started, but none has finished since {}",
+                    at(said)
+                )
             }
             (Some(ping), _) => format!("{NO_PING} since {}", at(ping.at)),
             (None, _) => format!("{NO_PING} yet"),
@@ -161,7 +170,7 @@ impl HeartbeatState {
     /// What is missing.
     pub(super) fn wanted(&self) -> &'static str {
         if self.only_begins() {
-            "the end of a run"
+            "a completion ping"
         } else {
             "a ping"
         }
@@ -179,7 +188,7 @@ impl HeartbeatState {
     pub(super) fn overrun(&self, rid: Option<&str>) -> String {
         let max_run = self.heartbeat.spec.max_run.unwrap_or_default();
         let run = rid.map_or_else(|| "a run".to_owned(), |rid| format!("run {rid}"));
-        format!("{run} has not ended in {}", duration::format(max_run))
+        format!("{run} did not finish within {}", duration::format(max_run))
     }
 
     /// Whether seconds count, with so little time for a ping.
@@ -190,4 +199,4 @@ impl HeartbeatState {
     }
 }
 
-const UNTIL_WELL: &str = "left alone it would have stayed open until the job says that it is well";
+const UNTIL_WELL: &str = "the incident would have stayed open until the job reported success";

@@ -53,7 +53,7 @@ impl HeartbeatState {
         let durable = &self.durable;
         let near = |time: Time| near(time, self.tells_seconds(), now);
         match self.status {
-            HeartbeatStatus::Paused => "its alarms are suspended".to_owned(),
+            HeartbeatStatus::Paused => "alerts are suspended".to_owned(),
             HeartbeatStatus::Down => {
                 let reason = durable
                     .incidents
@@ -63,13 +63,13 @@ impl HeartbeatState {
                 reason.unwrap_or_default()
             }
             HeartbeatStatus::Late if durable.muted => {
-                format!("{}; closed by hand", self.silence())
+                format!("{}; resolved manually", self.silence())
             }
             HeartbeatStatus::Late => {
                 let overdue = now.since(self.late_from().unwrap_or(now));
                 let overdue = format!("{} is {} overdue", self.wanted(), span(overdue));
                 match self.alarm_at() {
-                    Some(alarm) => format!("{overdue}; alarm at {}", near(alarm)),
+                    Some(alarm) => format!("{overdue}; alert at {}", near(alarm)),
                     None => overdue,
                 }
             }
@@ -79,8 +79,8 @@ impl HeartbeatState {
                     None => "yet",
                 };
                 match self.alarm_at() {
-                    Some(alarm) => format!("{NO_PING} {since}; alarm at {}", near(alarm)),
-                    None => format!("{NO_PING} {since}; alarms begin with the first"),
+                    Some(alarm) => format!("{NO_PING} {since}; alert at {}", near(alarm)),
+                    None => format!("{NO_PING} {since}; alerting starts after the first ping"),
                 }
             }
             HeartbeatStatus::Up => self.why_up(now),
@@ -91,11 +91,11 @@ impl HeartbeatState {
         let near = |time: Time| near(time, self.tells_seconds(), now);
         if let Some(miss) = &self.durable.unobserved {
             let next = match self.awaited {
-                Some(awaited) => format!("; the next is expected by {}", near(awaited.due)),
+                Some(awaited) => format!("; the next ping is expected by {}", near(awaited.due)),
                 None => String::new(),
             };
             return format!(
-                "no ping could be heard {}–{}: Vigilmon was down{next}",
+                "pings could not be received during coordinator downtime ({}–{}){next}",
                 near(miss.downtime.from).trim_end_matches(" UTC"),
                 near(miss.downtime.to),
             );

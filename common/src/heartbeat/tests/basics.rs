@@ -75,7 +75,7 @@ fn with_grace_a_ping_is_late_before_it_is_missed() {
     world.pass(mins(3));
     assert_eq!(world.status(), Late);
     let view = world.state.view(world.now);
-    assert_eq!(view.reason, "a ping is 3m overdue; alarm at 11:10 UTC");
+    assert_eq!(view.reason, "a ping is 3m overdue; alert at 11:10 UTC");
     assert_eq!(view.since, at("2026-11-25T11:00:00Z"));
     assert_eq!(view.due, Some(at("2026-11-25T11:00:00Z")));
     assert_eq!(view.deadline, Some(at("2026-11-25T11:10:00Z")));

@@ -152,19 +152,19 @@ fn what_is_never_due_is_refused() {
 #[test]
 fn what_is_no_expression_is_refused_in_one_line_that_says_why() {
     for (bad, why) in [
-        ("", "it has 0 fields, not five"),
-        ("daily", "it has 1 field, not five"),
-        ("0 0 2 * * *", "it has 6 fields, not five"),
+        ("", "it has 0 fields instead of 5"),
+        ("daily", "it has 1 field instead of 5"),
+        ("0 0 2 * * *", "it has 6 fields instead of 5"),
         ("60 * * * *", "the minute `60` is not a number from 0 to 59"),
         ("0 24 * * *", "the hour `24`"),
         ("0 0 0 * *", "the day of the month `0`"),
         (
             "0 0 * 13 *",
-            "the month `13` is not a name like JAN or a number",
+            "the month `13` is not a name such as JAN or a number",
         ),
         ("0 0 * * 8", "the day of the week `8`"),
-        ("H 2 * * *", "`H` is only known to what runs the job"),
-        ("0 5-2 * * *", "the hour range `5-2` runs backwards"),
+        ("H 2 * * *", "`H` is resolved by the job's scheduler"),
+        ("0 5-2 * * *", "the hour range `5-2` is reversed"),
         ("*/0 * * * *", "the minute step `0`"),
         ("*/-5 * * * *", "the minute step `-5`"),
         ("1,,2 * * * *", "the minute ``"),
@@ -326,23 +326,23 @@ fn a_line_of_a_crontab_is_told_apart_into_what_belongs_here_and_what_does_not() 
         ),
         (
             "0 2 * * * # nightly",
-            "`#` begins a comment",
+            "`#` starts a comment",
             "--cron '0 2 * * *'",
         ),
         (
             "CRON_TZ=Europe/Berlin 0 2 * * *",
-            "`CRON_TZ=` is its time zone",
+            "`CRON_TZ=` sets a time zone",
             "--cron '0 2 * * *' --tz Europe/Berlin",
         ),
         (
             "TZ=\"Asia/Tokyo\" @hourly",
-            "`TZ=` is its time zone",
+            "`TZ=` sets a time zone",
             "--cron '0 * * * *' --tz Asia/Tokyo",
         ),
-        ("@every 5m", "`@every` is a period", "--every 5m"),
+        ("@every 5m", "`@every` specifies an interval", "--every 5m"),
         (
             "'0 2 * * *'",
-            "quotes are no part of it",
+            "it must not include quotes",
             "--cron '0 2 * * *'",
         ),
     ] {
@@ -356,8 +356,8 @@ fn a_line_of_a_crontab_is_told_apart_into_what_belongs_here_and_what_does_not() 
 
 #[test]
 fn fields_for_seconds_and_years_are_named() {
-    let seconds = "it has 6 fields, not five: the first one is for seconds";
-    let years = "it has 6 fields, not five: the last one is for years";
+    let seconds = "it has 6 fields instead of 5: the first field is seconds";
+    let years = "it has 6 fields instead of 5: the last field is the year";
     for (given, why, flags) in [
         ("0 0 12 ? * MON-FRI", seconds, "--cron '0 12 * * MON-FRI'"),
         ("0 30 2 * * *", seconds, "--cron '30 2 * * *'"),
@@ -365,7 +365,7 @@ fn fields_for_seconds_and_years_are_named() {
         ("0 10 ? * MON 2027", years, "--cron '0 10 * * MON'"),
         (
             "0 0 12 1 1 ? 2027",
-            "it has 7 fields, not five: the first one is for seconds, the last one for years",
+            "it has 7 fields instead of 5: the first field is seconds and the last is the year",
             "--cron '0 12 1 1 *'",
         ),
     ] {
@@ -380,7 +380,7 @@ fn fields_for_seconds_and_years_are_named() {
 #[test]
 fn of_six_fields_that_may_say_two_things_both_are_offered() {
     let why =
-        "it has 6 fields, not five: the last `*` is too many, or the first one is for seconds";
+        "it has 6 fields instead of 5: either the last `*` is extra or the first field is seconds";
     for (given, flags) in [
         ("0 2 * * * *", "--cron '0 2 * * *', or --cron '2 * * * *'"),
         ("*/10 * * * * *", "--cron '*/10 * * * *', or --every 10s"),
@@ -400,40 +400,44 @@ fn what_is_pasted_from_a_crontab_or_another_scheduler_is_explained() {
     for (given, why, flags) in [
         (
             "# every night\n0 2 * * *\n",
-            "`#` begins a comment",
+            "`#` starts a comment",
             "--cron '0 2 * * *'",
         ),
-        ("#0 2 * * *", "`#` begins a comment", "--cron '0 2 * * *'"),
+        ("#0 2 * * *", "`#` starts a comment", "--cron '0 2 * * *'"),
         (
             "CRON_TZ=Europe/Berlin\n0 2 * * *",
-            "`CRON_TZ=` is its time zone",
+            "`CRON_TZ=` sets a time zone",
             "--cron '0 2 * * *' --tz Europe/Berlin",
         ),
         (
             "0 2 * * *\n0 3 * * *",
-            "it has several lines, and each schedule is a heartbeat of its own",
+            "it has multiple lines, and each schedule needs its own heartbeat",
             "--cron '0 2 * * *'",
         ),
         (
             "cron(0 2 * * ? *)",
-            "`cron(…)` is of Amazon EventBridge",
+            "`cron(…)` is Amazon EventBridge syntax",
             "--cron '0 2 * * *'",
         ),
-        ("rate(5 minutes)", "`rate(…)` is a period", "--every 5m"),
+        (
+            "rate(5 minutes)",
+            "`rate(…)` specifies an interval",
+            "--every 5m",
+        ),
         (
             "OnCalendar=*-*-* 02:00:00",
-            "`OnCalendar=` is of a systemd timer",
+            "`OnCalendar=` is systemd timer syntax",
             "--cron '0 2 * * *'",
         ),
         (
             "@reboot",
-            "`@reboot` is no time, so nothing says when a ping is due",
+            "`@reboot` has no fixed time, so a ping would never be due",
             "",
         ),
         (
             "0~30 2 * * *",
-            "the minute `0~30` is picked at random by what runs the job: write the first one, and a \
-             grace that reaches to the last",
+            "the minute `0~30` is chosen at random by the job's scheduler: specify the start of \
+             the range and a grace period that covers the rest",
             "--cron '0 2 * * *'",
         ),
     ] {
@@ -460,7 +464,7 @@ fn a_range_that_runs_backwards_is_written_as_two() {
     ] {
         let (why, spelled) = explained(given);
         assert_eq!(spelled, flags, "{given}");
-        assert!(why.contains("runs backwards"), "{given}: {why}");
+        assert!(why.contains("is reversed"), "{given}: {why}");
     }
 }
 
@@ -485,7 +489,7 @@ fn a_remedy_is_said_in_flags_keys_and_fields() {
         (spelling.keys(), spelling.fields())
     };
     let line = remedy("CRON_TZ=Europe/Berlin 0 2 * * * root /bin/job");
-    assert_eq!(line, "write --cron '0 2 * * *' --tz Europe/Berlin");
+    assert_eq!(line, "use --cron '0 2 * * *' --tz Europe/Berlin");
     let keys = "`cron: '0 2 * * *'` and `tz: Europe/Berlin`";
     let fields = "0 2 * * * with the time zone Europe/Berlin";
     assert_eq!(said(&line), (keys.to_owned(), fields.to_owned()));
@@ -496,7 +500,7 @@ fn a_remedy_is_said_in_flags_keys_and_fields() {
     let every = remedy("@every 5m");
     assert_eq!(
         said(&every),
-        ("`every: 5m`".to_owned(), "5m as a period".to_owned())
+        ("`every: 5m`".to_owned(), "an interval of 5m".to_owned())
     );
     assert_eq!(Spelling::of_remedy(&remedy("never")), None);
 }

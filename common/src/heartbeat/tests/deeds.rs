@@ -206,7 +206,7 @@ fn evidence_says_why_and_what_would_have_been_in_time() {
     );
     assert_eq!(
         evidence.otherwise,
-        "a ping by 2026-11-26 11:00 UTC would have been in time"
+        "a ping by 2026-11-26 11:00 UTC would have been on time"
     );
     let facts = evidence.heartbeat.as_ref().unwrap();
     assert_eq!(facts.due_at, Some(at(BEGIN) + hours(25)));
@@ -222,8 +222,8 @@ fn evidence_says_why_and_what_would_have_been_in_time() {
     let evidence = world.open().transitions[0].evidence.clone().unwrap();
     assert_eq!(
         evidence.rule,
-        "no ping for 24h10m since 2026-11-25 01:00 UTC: expected at 2026-11-26 01:00 UTC by \
-         `0 2 * * *` in Europe/Berlin, grace 10m"
+        "no ping for 24h10m since 2026-11-25 01:00 UTC: expected at 2026-11-26 01:00 UTC (`0 2 * \
+         * *` in Europe/Berlin), grace period 10m"
     );
     world.success();
     let end = world.incidents[0]
@@ -233,10 +233,7 @@ fn evidence_says_why_and_what_would_have_been_in_time() {
         .evidence
         .clone()
         .unwrap();
-    assert_eq!(
-        end.rule,
-        "a ping at 2026-11-26 02:00 UTC says that the job is well"
-    );
+    assert_eq!(end.rule, "success ping received at 2026-11-26 02:00 UTC");
     let facts = end.heartbeat.unwrap();
     assert_eq!((facts.state, facts.late), (Up, Some(hours(1))));
 }

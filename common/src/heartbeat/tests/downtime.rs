@@ -163,7 +163,7 @@ fn a_long_downtime_excuses_a_cron_miss_only_in_its_span() {
             let said = world.state.view(world.now);
             assert_eq!(said.due, Some(due + hours(24)), "{from} for {length:?}");
             assert!(
-                said.reason.starts_with("no ping could be heard"),
+                said.reason.starts_with("pings could not be received"),
                 "{}",
                 said.reason
             );
@@ -296,7 +296,7 @@ fn a_downtime_makes_a_late_ping_less_late() {
     world.down_for(secs(25));
     assert_eq!(world.status(), Late, "still ten seconds late");
     let reason = world.state.view(world.now).reason;
-    assert_eq!(reason, "a ping is 10s overdue; alarm at 11:10 UTC");
+    assert_eq!(reason, "a ping is 10s overdue; alert at 11:10 UTC");
 }
 
 #[test]

@@ -131,7 +131,7 @@ fn a_run_that_takes_too_long_alarms_and_its_late_end_closes() {
     assert!(world.incidents.is_empty());
     world.pass(secs(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatOverrun);
-    assert_eq!(world.open().reason.text, "a run has not ended in 2h");
+    assert_eq!(world.open().reason.text, "a run did not finish within 2h");
     assert_eq!(world.open().started_at, at(BEGIN) + hours(2));
     world.pass(hours(1));
     world.success();
@@ -160,7 +160,7 @@ fn runs_with_ids_end_each_for_itself() {
     assert!(world.incidents.is_empty());
     world.pass(secs(1));
     assert_eq!(world.open().started_at, at(BEGIN) + hours(3));
-    assert_eq!(world.open().reason.text, "run b has not ended in 2h");
+    assert_eq!(world.open().reason.text, "run b did not finish within 2h");
 }
 
 #[test]
@@ -298,7 +298,10 @@ fn a_run_that_began_before_a_failure_is_waited_for_as_ever() {
     world.run_says(Signal::Success, Some("next"));
     assert_eq!(world.status(), Up);
     world.pass(mins(58) + secs(1));
-    assert_eq!(world.open().reason.text, "run long has not ended in 2h");
+    assert_eq!(
+        world.open().reason.text,
+        "run long did not finish within 2h"
+    );
     assert_eq!(world.open().started_at, at(BEGIN) + hours(2));
 }
 

@@ -59,20 +59,20 @@ fn a_job_that_only_ever_starts_is_missed_one_interval_later() {
             world.begins(rids, run);
             assert_eq!(world.status(), Late, "one more start changes nothing");
             let view = world.state.view(world.now);
-            assert!(view.reason.starts_with("the end of a run is "), "{view:?}");
+            assert!(view.reason.starts_with("a completion ping is "), "{view:?}");
         }
         world.pass(mins(10));
         let open = world.open();
         assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
-        let text = "runs begin, none has ended since 2026-11-25 02:00";
+        let text = "runs have started, but none has finished since 2026-11-25 02:00";
         assert!(open.reason.text.starts_with(text), "{open:?}");
         assert_eq!(open.started_at, at(BEGIN) + mins(50) + hours(1));
         let evidence = open.transitions[0].evidence.as_ref().unwrap();
         assert!(evidence.rule.ends_with(match minutes {
             0 => ": expected every 1h",
-            _ => ": expected every 1h, grace 10m",
+            _ => ": expected every 1h, grace period 10m",
         }));
-        let otherwise = "the end of a run by 2026-11-25 0";
+        let otherwise = "a completion ping by 2026-11-25 0";
         assert!(evidence.otherwise.starts_with(otherwise), "{evidence:?}");
         world.begins(rids, run);
         assert_eq!(world.status(), Down);
@@ -92,7 +92,10 @@ fn a_job_that_never_ended_even_once_is_missed_too() {
             world.begins(rids, run);
             world.pass(mins(20));
         }
-        assert_eq!(world.open().reason.text, "runs begin, none has ended yet");
+        assert_eq!(
+            world.open().reason.text,
+            "runs have started, but none has finished yet"
+        );
         assert_eq!(world.open().started_at, at(BEGIN) + hours(1));
     }
 }
@@ -199,7 +202,7 @@ fn after_a_close_by_hand_one_start_counts_and_the_next_does_not() {
         .put(Input::Action(by, ActionKind::Resolve { force }))
         .unwrap();
     world.pass(hours(5));
-    assert_eq!(world.status(), Late, "closed by hand");
+    assert_eq!(world.status(), Late, "resolved manually");
     world.begins(Rids::Unique, 3);
     assert_eq!(world.status(), Up);
     world.pass(mins(50));

@@ -16,12 +16,12 @@ use crate::problem::Problems;
 pub(super) fn check_interval(every: Option<Duration>, problems: &mut Problems) -> Duration {
     let every = every.map_or(INTERVAL_DEFAULT, whole_millis);
     if every < INTERVAL_MIN {
-        let message = format!("{} is too often", duration::format(every));
-        problems.add("every", message, "the smallest interval is 1s");
+        let message = format!("{} is too short", duration::format(every));
+        problems.add("every", message, "the minimum interval is 1s");
     }
     if every > INTERVAL_MAX {
-        let message = format!("{} is too seldom", duration::format(every));
-        let remedy = format!("the largest interval is {}", duration::format(INTERVAL_MAX));
+        let message = format!("{} is too long", duration::format(every));
+        let remedy = format!("the maximum interval is {}", duration::format(INTERVAL_MAX));
         problems.add("every", message, remedy);
     }
     every
@@ -37,7 +37,7 @@ pub(super) fn check_timeout(
     };
     if timeout < TIMEOUT_MIN {
         let message = format!("{} is too short", duration::format(timeout));
-        problems.add("timeout", message, "the smallest timeout is 100ms");
+        problems.add("timeout", message, "the minimum timeout is 100ms");
     }
     if timeout > every {
         let (timeout, every) = (duration::format(timeout), duration::format(every));
@@ -45,7 +45,7 @@ pub(super) fn check_timeout(
         problems.add(
             "timeout",
             message,
-            format!("use at most {every}, or check less often"),
+            format!("use at most {every}, or increase the interval"),
         );
     }
     timeout
@@ -65,7 +65,7 @@ pub(super) fn check_count(field: &str, count: Option<u32>, problems: &mut Proble
     fits.unwrap_or_else(|| {
         problems.add(
             field,
-            format!("{count} in a row cannot be"),
+            format!("{count} is out of range"),
             "use a number from 1 to 255",
         );
         NonZeroU8::MIN
@@ -75,8 +75,8 @@ pub(super) fn check_count(field: &str, count: Option<u32>, problems: &mut Proble
 pub(super) fn check_size(spec: &MonitorSpec, problems: &mut Problems) {
     let size = spec.meaning_bytes().len();
     if size > SPEC_MAX {
-        let message = format!("the request and its assertions are {size} bytes together");
-        let remedy = format!("keep them within {SPEC_MAX}; send a smaller body");
+        let message = format!("the request and its assertions total {size} bytes");
+        let remedy = format!("the limit is {SPEC_MAX} bytes; use a smaller request body");
         problems.add(spec.kind.as_str(), message, remedy);
     }
 }
@@ -86,9 +86,9 @@ pub(super) fn note_unknown(region: &Region, known: &Known<'_>, problems: &mut Pr
     if !known.contains(region) {
         let names: Vec<&str> = known.iter().map(Region::as_str).collect();
         let remedy = if names.is_empty() {
-            "no region exists yet".to_owned()
+            "no regions exist yet".to_owned()
         } else {
-            format!("there are {}", names.join(", "))
+            format!("available regions: {}", names.join(", "))
         };
         problems.add_dangling(
             "regions",
@@ -105,9 +105,9 @@ pub(super) fn names_of(channels: Option<&BTreeMap<Name, ChannelId>>) -> String {
         .map(|(name, _)| name.as_str())
         .collect();
     if names.is_empty() {
-        "make one with `vigilmon channel add`".to_owned()
+        "create one with `vigilmon channel add`".to_owned()
     } else {
-        cut(&format!("there are {}", names.join(", ")))
+        cut(&format!("available channels: {}", names.join(", ")))
     }
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn name(given: Option<&String>, what: &str, problems: &mut Problems) 
     let refused = |error: crate::name::InvalidName| {
         problems.add(
             "name",
-            format!("`{}` cannot be a name", cut(name)),
+            format!("`{}` is not a valid name", cut(name)),
             error.to_string(),
         );
     };
@@ -36,8 +36,8 @@ pub(crate) fn severity(given: Option<&String>, problems: &mut Problems) -> Sever
         return Severity::default();
     };
     text.trim().parse().unwrap_or_else(|_| {
-        let message = format!("`{}` is no severity", cut(text));
-        problems.add("severity", message, "write critical, warning or info");
+        let message = format!("`{}` is not a valid severity", cut(text));
+        problems.add("severity", message, "use critical, warning or info");
         Severity::default()
     })
 }
@@ -49,22 +49,22 @@ pub(crate) fn labels(
 ) -> BTreeMap<String, String> {
     let labels = given.cloned().unwrap_or_default();
     if labels.len() > LABELS_MAX {
-        let message = format!("{} labels are too many", labels.len());
-        problems.add("labels", message, format!("give at most {LABELS_MAX}"));
+        let message = format!("too many labels ({})", labels.len());
+        problems.add("labels", message, format!("specify at most {LABELS_MAX}"));
     }
     let key_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     for (key, value) in &labels {
         if !(1..=LABEL_KEY_MAX).contains(&key.len()) || !key.chars().all(key_char) {
-            let remedy = format!("use 1 to {LABEL_KEY_MAX} of A-Z a-z 0-9 . _ - /");
+            let remedy = format!("use 1 to {LABEL_KEY_MAX} characters from A-Z a-z 0-9 . _ - /");
             problems.add(
                 "labels",
-                format!("`{}` cannot be a label's key", cut(key)),
+                format!("`{}` is not a valid label key", cut(key)),
                 remedy,
             );
         }
         if value.chars().count() > LABEL_VALUE_MAX || value.chars().any(char::is_control) {
-            let remedy = format!("use at most {LABEL_VALUE_MAX} characters in one line");
-            let message = format!("`{}` cannot be a label's value", cut(value));
+            let remedy = format!("use at most {LABEL_VALUE_MAX} characters on a single line");
+            let message = format!("`{}` is not a valid label value", cut(value));
             problems.add("labels", message, remedy);
         }
     }

@@ -181,7 +181,7 @@ fn unknown_regions_and_channels_are_dangling_and_malformed_ones_are_not() {
             regions: texts(&["mars"]),
             ..draft()
         }),
-        "regions: region `mars` does not exist; there are us-east, eu-west, ap-southeast"
+        "regions: region `mars` does not exist; available regions: us-east, eu-west, ap-southeast"
     );
 }
 
@@ -203,7 +203,8 @@ fn a_timeout_longer_than_the_interval_is_refused() {
     };
     assert_eq!(
         problem(&slow),
-        "timeout: 31s is longer than the interval of 30s; use at most 30s, or check less often"
+        "timeout: 31s is longer than the interval of 30s; use at most 30s, or increase the \
+         interval"
     );
 }
 
@@ -213,7 +214,7 @@ fn a_quorum_that_can_never_be_met_is_refused() {
         quorum: Some("4".into()),
         ..draft()
     };
-    assert!(problem(&four).starts_with("quorum: 4 of 3 regions can never agree"));
+    assert!(problem(&four).starts_with("quorum: a quorum of 4 exceeds the number of regions (3)"));
     let three = MonitorDraft {
         quorum: Some("3".into()),
         ..draft()
@@ -234,7 +235,7 @@ fn a_specification_fits_into_one_stored_value() {
         body: Some("x".repeat(SPEC_MAX)),
         ..HttpDraft::default()
     };
-    assert!(problem(&http(large)).starts_with("http: the request and its assertions are"));
+    assert!(problem(&http(large)).starts_with("http: the request and its assertions total"));
 }
 
 #[test]

@@ -101,22 +101,22 @@ impl HostName {
     }
 
     fn alone(field: &str, given: &str) -> Result<Self, Refused> {
-        let remedy = "write it like example.com";
+        let remedy = "use a name such as example.com";
         let Pasted {
             shown, place, path, ..
         } = Pasted::read(given, field, remedy)?;
         let (host, port) = split(place);
         let host = Self::parse(&host, &shown, remedy)?;
         if port.is_some() || !matches!(path, "" | "/") {
-            let message = format!("`{shown}` has more than a {field}");
-            return Err(Refused::new(message, format!("write {host}")));
+            let message = format!("`{shown}` contains more than a {field}");
+            return Err(Refused::new(message, format!("use {host}")));
         }
         Ok(host)
     }
 
     fn parse(host: &str, shown: &str, remedy: &str) -> Result<Self, Refused> {
         let no_host = |why: &dyn fmt::Display| {
-            let message = format!("`{}` names no host: {why}", cut(shown));
+            let message = format!("`{}` has no valid host: {why}", cut(shown));
             Refused::new(message, remedy)
         };
         let host = Host::parse(host).map_err(|error| no_host(&error))?;
@@ -126,7 +126,7 @@ impl HostName {
             let is_label =
                 |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_known);
             if name.len() > NAME_MAX || !labels.all(is_label) {
-                return Err(no_host(&"no name looks like this"));
+                return Err(no_host(&"malformed hostname"));
             }
         }
         Ok(Self {
@@ -207,7 +207,7 @@ impl HostPort {
     }
 
     fn parse(given: &str, over_tls: bool) -> Result<Self, Refused> {
-        let remedy = "write a host and its port, such as db.internal:5432";
+        let remedy = "specify a host and port, such as db.internal:5432";
         let Pasted {
             text,
             shown,
@@ -224,34 +224,36 @@ impl HostPort {
             None => known.ok_or_else(|| no_port(&shown, &host))?,
         };
         if host.is_empty() {
-            let message = format!("`{shown}` names no host: nothing stands before the port");
+            let message = format!("`{shown}` has no host before the port");
             return Err(Refused::new(message, remedy));
         }
         if host.parse::<Ipv6Addr>().is_ok() {
-            let message = "an IPv6 address needs brackets before a port";
-            return Err(Refused::new(message, format!("write [{host}]:{port}")));
+            let message = "an IPv6 address with a port must be in brackets";
+            return Err(Refused::new(message, format!("use [{host}]:{port}")));
         }
         let name = HostName::parse(&host, &shown, remedy)?;
         let address = Self { name, port };
         // A database's name says nothing about its server, but a path on a web server is what people watch.
         if matches!(scheme.as_str(), "" | "http" | "https") && !matches!(path, "" | "/") {
-            let message = format!("`{shown}` has more than a host and a port");
+            let message = format!("`{shown}` contains more than a host and port");
             let remedy = format!(
-                "write {address}; --http watches what is behind a path, --service names a gRPC service"
+                "use {address}; to check a path use --http, and to select a gRPC service use \
+                 --service"
             );
             return Err(Refused::new(message, remedy));
         }
         // The scheme is not kept, so it must not promise another check than the one that is made.
         if UDP_SCHEMES.contains(&scheme.as_str()) {
-            let message = format!("`{scheme}://` means UDP, but this check connects over TCP");
+            let message = format!("`{scheme}://` implies UDP, but this check connects over TCP");
             let remedy = format!(
-                "write {address} for the TCP port; --dns asks a name server, --ping a host"
+                "use {address} to check the TCP port, --dns to query a DNS server, or --ping to \
+                 ping a host"
             );
             return Err(Refused::new(message, remedy));
         }
         if !over_tls && TLS_SCHEMES.contains(&scheme.as_str()) {
-            let message = format!("`{scheme}://` means TLS, but this check does not speak it");
-            let remedy = format!("add --over-tls, or write {address} to check without TLS");
+            let message = format!("`{scheme}://` implies TLS, but this check does not use TLS");
+            let remedy = format!("add --over-tls, or use {address} to check without TLS");
             return Err(Refused::new(message, remedy));
         }
         Ok(address)
@@ -279,11 +281,11 @@ impl<'a> Pasted<'a> {
             return Err(Refused::new(format!("the {what} is missing"), remedy));
         }
         if text.len() > ADDRESS_MAX {
-            let message = format!("the {what} is {} bytes long", text.len());
+            let message = format!("the {what} is too long ({} bytes)", text.len());
             return Err(Refused::new(message, remedy));
         }
         if let Some((at, unseen)) = Lookalike::first_unseen(text) {
-            let message = format!("the {what} has {unseen} as its character {}", at + 1);
+            let message = format!("the {what} contains {unseen} at position {}", at + 1);
             return Err(Refused::new(message, unseen.remedy()));
         }
         let (scheme, rest) = match text.split_once("://") {
@@ -326,9 +328,9 @@ fn split(place: &str) -> (String, Option<String>) {
 fn read_port(text: &str, may_be_shown: bool) -> Result<u16, Refused> {
     text.parse().ok().filter(|port| *port != 0).ok_or_else(|| {
         let message = match text {
-            "" => "no port follows the `:`".to_owned(),
-            text if may_be_shown => format!("`{}` is no port", cut(text)),
-            _ => "what follows the `:` is no port".to_owned(),
+            "" => "the port is missing after `:`".to_owned(),
+            text if may_be_shown => format!("`{}` is not a valid port", cut(text)),
+            _ => "the text after `:` is not a valid port".to_owned(),
         };
         Refused::new(message, "use a number from 1 to 65535")
     })
@@ -341,10 +343,10 @@ fn no_port(shown: &str, host: &str) -> Refused {
         ip.parse::<Ipv6Addr>().is_ok() && port.parse::<u16>().is_ok_and(|port| port != 0)
     });
     let remedy = match meant {
-        Some((ip, port)) => format!("write [{ip}]:{port}, or {host}:PORT"),
-        None => format!("write {host}:PORT, such as {host}:443"),
+        Some((ip, port)) => format!("use [{ip}]:{port} or {host}:PORT"),
+        None => format!("use {host}:PORT, such as {host}:443"),
     };
-    Refused::new(format!("`{shown}` names no port"), cut(&remedy))
+    Refused::new(format!("`{shown}` has no port"), cut(&remedy))
 }
 
 impl fmt::Display for HostPort {
@@ -411,30 +413,36 @@ mod tests {
     #[test]
     fn a_message_says_what_is_missing_and_what_to_write() {
         for (given, said) in [
-            ("", "the address is missing; write a host"),
-            ("db", "`db` names no port; write db:PORT"),
-            ("tcp://db", "`tcp://db` names no port; write db:PORT"),
-            ("2001:db8::1", "names no port; write [2001:db8::1]:PORT"),
-            ("[2001:db8::1]", "names no port; write [2001:db8::1]:PORT"),
-            (":5432", "`:5432` names no host: nothing stands before"),
-            ("db:", "no port follows the `:`; use a number"),
-            ("udp://db:53", "connects over TCP; write db:53 for"),
-            ("::1:31110", "brackets before a port; write [::1]:31110"),
-            ("db:0", "`0` is no port"),
-            ("db:65536", "`65536` is no port"),
-            ("db:postgres", "`postgres` is no port"),
-            ("db,db2:5432", "names no host"),
-            ("a b:5432", "names no host"),
-            ("a..b:5432", "no name looks like this"),
-            ("example.com:80/health", "write example.com:80; --http"),
-            ("https://example.com/a", "write example.com:443; --http"),
+            ("", "the address is missing; specify a host"),
+            ("db", "`db` has no port; use db:PORT"),
+            ("tcp://db", "`tcp://db` has no port; use db:PORT"),
+            ("2001:db8::1", "has no port; use [2001:db8::1]:PORT"),
+            ("[2001:db8::1]", "has no port; use [2001:db8::1]:PORT"),
+            (":5432", "`:5432` has no host before the port"),
+            ("db:", "the port is missing after `:`; use a number"),
+            ("udp://db:53", "connects over TCP; use db:53 to check"),
+            ("::1:31110", "must be in brackets; use [::1]:31110"),
+            ("db:0", "`0` is not a valid port"),
+            ("db:65536", "`65536` is not a valid port"),
+            ("db:postgres", "`postgres` is not a valid port"),
+            ("db,db2:5432", "has no valid host"),
+            ("a b:5432", "has no valid host"),
+            ("a..b:5432", "malformed hostname"),
+            (
+                "example.com:80/health",
+                "use example.com:80; to check a path use --http",
+            ),
+            (
+                "https://example.com/a",
+                "use example.com:443; to check a path use --http",
+            ),
             ("exa\u{ad}mple.com:80", "a soft hyphen"),
         ] {
             let refused = refused(given);
             assert!(refused.contains(said), "{given}: {refused}");
         }
         assert!(refused(&"a".repeat(5000)).contains("5000 bytes"));
-        assert!(refused(&format!("{}:80", "a".repeat(64))).contains("no name"));
+        assert!(refused(&format!("{}:80", "a".repeat(64))).contains("malformed hostname"));
     }
 
     #[test]

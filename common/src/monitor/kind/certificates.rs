@@ -65,14 +65,15 @@ impl OwnCertificatesDraft {
         let [_, (_, has_certificate), (_, has_key)] = self.given();
         match (has_certificate, has_key) {
             (true, false) => {
-                let message = "a certificate needs its private key";
+                let message = "a client certificate requires a private key";
                 let remedy =
-                    "add --client-key FILE; --client-cert '' takes a stored certificate away";
+                    "add --client-key FILE, or remove the stored certificate with --client-cert ''";
                 problems.add("client_key", message, remedy);
             }
             (false, true) => {
-                let message = "a private key needs its certificate";
-                let remedy = "add --client-cert FILE; --client-key '' takes a stored key away";
+                let message = "a private key requires a client certificate";
+                let remedy =
+                    "add --client-cert FILE, or remove the stored key with --client-key ''";
                 problems.add("client_cert", message, remedy);
             }
             (true, true) | (false, false) => {}
@@ -137,11 +138,11 @@ fn certificates(field: &str, given: Option<&str>, problems: &mut Problems) -> Op
     let found: Vec<&Section> = sections.iter().filter(is_one).collect();
     if found.is_empty() {
         let message = match sections.first() {
-            Some(_) => "no certificate stands in it, only other things such as a key",
-            None => "it is no certificate in PEM",
+            Some(_) => "the PEM data contains no certificate, only other blocks such as a key",
+            None => "not a PEM-encoded certificate",
         };
-        let remedy = "give a file that begins with -----BEGIN CERTIFICATE-----; one of DER becomes it by `openssl x509 \
-                      -inform der`";
+        let remedy = "use a file that starts with -----BEGIN CERTIFICATE-----; convert a DER file with \
+             `openssl x509 -inform der`";
         problems.add(field, message, remedy);
         return None;
     }
@@ -159,12 +160,12 @@ fn private_key(field: &str, given: &str, problems: &mut Problems) -> Option<Secr
     if key.is_none() {
         let (message, remedy) = match given.contains("ENCRYPTED") {
             true => (
-                "the key is protected by a passphrase, which no check could type",
-                "write it without one: openssl pkey -in KEY -out PLAIN",
+                "passphrase-protected keys are not supported",
+                "remove the passphrase: openssl pkey -in KEY -out PLAIN",
             ),
             false => (
-                "no private key in PEM stands in it",
-                "give a file with -----BEGIN PRIVATE KEY-----",
+                "no PEM-encoded private key found",
+                "use a file that contains -----BEGIN PRIVATE KEY-----",
             ),
         };
         problems.add(field, message, remedy);
@@ -177,8 +178,9 @@ fn private_key(field: &str, given: &str, problems: &mut Problems) -> Option<Secr
 fn is_within_bound(field: &str, pem: &str, problems: &mut Problems) -> bool {
     let is_within = pem.len() <= PEM_MAX;
     if !is_within {
-        let message = format!("{} bytes are too many", pem.len());
-        let remedy = format!("keep it within {PEM_MAX}: only what this server needs");
+        let message = format!("the PEM data is too large ({} bytes)", pem.len());
+        let remedy =
+            format!("the limit is {PEM_MAX} bytes; include only what this server requires");
         problems.add(field, message, remedy);
     }
     is_within
@@ -196,8 +198,8 @@ fn sections(field: &str, given: &str, problems: &mut Problems) -> Option<Vec<Sec
     let text = lines.join("\n");
     let read: Result<Vec<Section>, _> = Section::pem_slice_iter(text.as_bytes()).collect();
     if read.is_err() {
-        let message = "its PEM is damaged";
-        let remedy = "copy it whole, from the line -----BEGIN to the line -----END";
+        let message = "the PEM data is malformed";
+        let remedy = "copy the entire block, including the -----BEGIN and -----END lines";
         problems.add(field, message, remedy);
     }
     read.ok()
@@ -285,7 +287,7 @@ mod tests {
         let fields: Vec<&str> = wrong.iter().map(|(field, _)| field.as_str()).collect();
         assert_eq!(fields, ["tls_ca", "client_cert", "client_key"]);
         assert!(
-            wrong[1].1.contains("damaged") && wrong[2].1.contains("passphrase"),
+            wrong[1].1.contains("malformed") && wrong[2].1.contains("passphrase"),
             "{wrong:?}"
         );
         assert!(!format!("{wrong:?}").contains("c2VjcmV0"));
@@ -313,7 +315,7 @@ mod tests {
             authorities: certificate.map(|one| one.repeat(400)),
             ..Default::default()
         };
-        assert!(checked(&large).unwrap_err()[0].1.contains("too many"));
+        assert!(checked(&large).unwrap_err()[0].1.contains("too large"));
         let text = STANDARD.encode([7; 12_200]);
         let in_one_line = OwnCertificatesDraft {
             authorities: Some(format!(
@@ -321,7 +323,11 @@ mod tests {
             )),
             ..Default::default()
         };
-        assert!(checked(&in_one_line).unwrap_err()[0].1.contains("too many"));
+        assert!(
+            checked(&in_one_line).unwrap_err()[0]
+                .1
+                .contains("too large")
+        );
         let empty = OwnCertificatesDraft {
             authorities: Some(" \n".to_owned()),
             key: Some("".into()),
@@ -339,6 +345,9 @@ mod tests {
         let mut problems = Problems::none();
         draft.check(&mut problems);
         let said = problems.to_string();
-        assert!(said.contains("--client-key '' takes"), "{said}");
+        assert!(
+            said.contains("remove the stored key with --client-key ''"),
+            "{said}"
+        );
     }
 }

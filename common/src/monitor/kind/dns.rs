@@ -82,13 +82,13 @@ impl DnsSpec {
             let held = if is_met {
                 "ok"
             } else {
-                "failed, not among the answers"
+                "failed, not in the response"
             };
             format!("answer {answer}: {held}")
         };
         let rcode = match answered.rcode == self.rcode {
             true => format!("rcode {}: ok", self.rcode),
-            false => format!("rcode {}: failed, was {}", self.rcode, answered.rcode),
+            false => format!("rcode {}: failed, got {}", self.rcode, answered.rcode),
         };
         Verdict {
             outcome,
@@ -112,7 +112,7 @@ impl DnsSpec {
             }
             // It is said to the agent, not about the name.
             Rcode::REFUSED if self.server.is_none() => {
-                let text = "the agent's resolver refuses to answer";
+                let text = "the agent's resolver refused the query";
                 let reason = Reason::new(ReasonCode::AgentResolver, text);
                 return Err(Outcome::Inconclusive(reason));
             }
@@ -134,7 +134,7 @@ impl DnsSpec {
             return Ok(());
         };
         let there = joined(", ", records.iter().map(ToString::to_string));
-        let text = format!("{name} has no {record} record {missing}, but {there}");
+        let text = format!("{name} has no {record} record {missing} (got {there})");
         down(ReasonCode::DnsAnswer, text)
     }
 }
@@ -244,7 +244,7 @@ impl FromStr for Transport {
             "tcp" => Ok(Self::Tcp),
             _ => Err(InvalidWord {
                 value: text.chars().take(40).collect(),
-                allowed: "udp and tcp",
+                allowed: "udp or tcp",
             }),
         }
     }
@@ -286,7 +286,7 @@ impl FromStr for Rcode {
         let mut known = (0..).take(Self::WORDS.len()).map(Self);
         known.find(is_it).ok_or_else(|| InvalidWord {
             value: text.chars().take(40).collect(),
-            allowed: "NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP and REFUSED",
+            allowed: "NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP or REFUSED",
         })
     }
 }

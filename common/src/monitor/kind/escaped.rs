@@ -19,12 +19,12 @@ pub struct Escaped(Vec<u8>);
 
 /// A backslash that stands for nothing.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("`{0}` stands for nothing")]
+#[error("`{0}` is not a valid escape sequence")]
 pub struct UnknownEscape(String);
 
 impl UnknownEscape {
     /// What may be written.
-    pub const REMEDY: &'static str = r"write \r, \n, \t, \x00 to \xff, or \\ for a backslash";
+    pub const REMEDY: &'static str = r"use \r, \n, \t, \x00 to \xff, or \\ for a backslash";
 }
 
 impl Escaped {
@@ -136,7 +136,7 @@ mod tests {
             ("a\\", r"`\`"),
         ] {
             let refused = written.parse::<Escaped>().unwrap_err().to_string();
-            assert_eq!(refused, format!("{wrong} stands for nothing"));
+            assert_eq!(refused, format!("{wrong} is not a valid escape sequence"));
         }
     }
 

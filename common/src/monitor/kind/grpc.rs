@@ -69,8 +69,8 @@ impl GrpcDraft {
         let service = self.service.as_deref().unwrap_or_default().trim();
         let is_odd = |c: char| c.is_control() || c.is_whitespace() || c == '/';
         if service.len() > SERVICE_MAX || service.contains(is_odd) {
-            let message = format!("`{}` cannot be the name of a service", cut(service));
-            let remedy = "write it as the server registers it, such as shop.v1.Cart";
+            let message = format!("`{}` is not a valid service name", cut(service));
+            let remedy = "use the name that the server registers, such as shop.v1.Cart";
             problems.add("service", message, remedy);
         }
         let tls = SpeaksTls::chosen(over_tls);
@@ -175,7 +175,10 @@ mod tests {
             ..GrpcDraft::default()
         };
         let said = draft.check(None).unwrap_err().to_string();
-        assert!(said.starts_with("address: `https://` means TLS"), "{said}");
+        assert!(
+            said.starts_with("address: `https://` implies TLS"),
+            "{said}"
+        );
         draft.over_tls = Some(true);
         assert_eq!(draft.check(None).unwrap().target(), "shop.example:443");
     }

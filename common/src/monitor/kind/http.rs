@@ -127,9 +127,7 @@ impl HttpSpec {
         let site = self.headers.iter().find(|header| header.name == "host")?;
         (status == MISDIRECTED_REQUEST).then(|| {
             let site = &site.value;
-            format!(
-                "put {site} into the URL in place of the address, and add --connect-to {address}"
-            )
+            format!("replace the address in the URL with {site}, and add --connect-to {address}")
         })
     }
 

@@ -126,12 +126,12 @@ impl OptionsDraft {
         for (field, _) in given.filter(|(_, is_given)| *is_given) {
             let remedy = match can_speak_tls {
                 true => format!(
-                    "add --over-tls, or leave it out; {} takes a stored one away",
+                    "add --over-tls, or remove this option ({} clears a stored value)",
                     clearing_flag(field)
                 ),
-                false => "leave it out".to_owned(),
+                false => "remove this option".to_owned(),
             };
-            problems.add(field, "this check does not speak TLS", remedy);
+            problems.add(field, "this check does not use TLS", remedy);
         }
         options
     }
@@ -270,8 +270,8 @@ pub(super) fn latency(
         }),
         [..] => {
             let shown = degraded.iter().take(4).map(|span| duration::format(*span));
-            let message = format!("`{}` are no thresholds", joined(",", shown));
-            let remedy = "write one, or a smaller and a larger: 500ms,3s";
+            let message = format!("invalid thresholds `{}`", joined(",", shown));
+            let remedy = "specify one threshold, or two in ascending order, such as 500ms,3s";
             problems.add("degraded_latency", message, remedy);
             None
         }
@@ -280,7 +280,8 @@ pub(super) fn latency(
         let highest = degraded.critical.unwrap_or(degraded.warning);
         if highest >= limit {
             let (highest, limit) = (duration::format(highest), duration::format(limit));
-            let message = format!("{highest} is never reached: above {limit} it is down");
+            let message =
+                format!("{highest} can never be reached because the check fails after {limit}");
             let remedy = format!("use less than {limit}");
             problems.add("degraded_latency", message, remedy);
         }
@@ -318,7 +319,7 @@ pub(super) fn connect_to(
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<ConnectTo> {
-    let remedy = "write its IP address, with a port if it is another one: 192.0.2.10:8443";
+    let remedy = "specify an IP address with an optional port, such as 192.0.2.10:8443";
     server("connect_to", remedy, given, family, policy, problems)
 }
 
@@ -333,7 +334,7 @@ pub(super) fn server(
 ) -> Option<ConnectTo> {
     let text = named(given)?;
     let Ok(backend) = text.parse::<ConnectTo>() else {
-        let message = format!("`{}` is not the address of a server", cut(text));
+        let message = format!("`{}` is not a valid server address", cut(text));
         problems.add(field, message, remedy);
         return None;
     };
@@ -342,11 +343,11 @@ pub(super) fn server(
         problems.add(
             field,
             message,
-            "leave out `ip`, or give an address of that family",
+            "remove `ip`, or specify an address of that family",
         );
     }
     if let Some(denied) = policy.and_then(|policy| policy.check(backend.ip).err()) {
-        let message = format!("{denied}, which agents may not reach");
+        let message = format!("{denied}, which agents are not allowed to connect to");
         problems.add(field, message, denied.remedy());
     }
     Some(backend)
@@ -372,7 +373,7 @@ pub(super) fn check_host(
         .map(|ip| policy.check(*ip).err().ok_or(()))
         .collect();
     if let Some(first) = denied.ok().and_then(|all| all.into_iter().next()) {
-        let message = format!("{first}, which agents may not reach");
+        let message = format!("{first}, which agents are not allowed to connect to");
         problems.add(field, message, first.remedy());
     }
 }
@@ -430,7 +431,7 @@ impl FromStr for ConnectTo {
             }),
             Ok(_) | Err(_) => Err(InvalidWord {
                 value: text.chars().take(100).collect(),
-                allowed: "an IP address, alone or with a port",
+                allowed: "an IP address with an optional port",
             }),
         }
     }

@@ -17,6 +17,7 @@ use crate::difference::Field;
 use crate::monitor::draft::bounds::cut;
 use crate::monitor::meaning::MeaningBytes;
 use crate::outcome::{Outcome, Reason, ReasonCode};
+use crate::plural::counted;
 use crate::problem::Problems;
 
 /// The capability to send pings, which the agent's system must permit.
@@ -47,7 +48,7 @@ impl PingSpec {
         let sent = usize::from(self.packets);
         let lost = sent.saturating_sub(round_trips.len());
         if Percent::of(lost, sent) > self.max_loss {
-            let text = format!("{lost} of {sent} packets lost");
+            let text = format!("{lost} of {} lost", counted(sent, "packet"));
             let said = format!("max_loss {}: failed, {text}", self.max_loss);
             return Verdict {
                 outcome: Outcome::Down(Reason::new(ReasonCode::PingLoss, text)),
@@ -153,7 +154,7 @@ impl PingDraft {
         }
         if let Some(ip) = host.ip().filter(|ip| !options.ip.includes(*ip)) {
             let message = format!("{ip} is not an IPv{} address", options.ip.as_str());
-            problems.add("ip", message, "leave it out");
+            problems.add("ip", message, "remove this option");
         }
         problems.or(PingSpec {
             host,
@@ -170,8 +171,8 @@ impl PingDraft {
         let fits = u8::try_from(packets).ok();
         fits.filter(|packets| (1..=PACKETS_MAX).contains(packets))
             .unwrap_or_else(|| {
-                let remedy = format!("send 1 to {PACKETS_MAX}");
-                problems.add("packets", format!("{packets} packets cannot be"), remedy);
+                let remedy = format!("use a number from 1 to {PACKETS_MAX}");
+                problems.add("packets", format!("{packets} is out of range"), remedy);
                 PACKETS_DEFAULT
             })
     }
@@ -184,13 +185,13 @@ impl PingDraft {
         }
         match Percent::parse(text) {
             Some(Percent(100)) => {
-                let message = "100% is never exceeded, so it would always be up";
-                problems.add(FIELD, message, "use less, such as 50%");
+                let message = "packet loss cannot exceed 100%, so the check would never fail";
+                problems.add(FIELD, message, "use a lower value, such as 50%");
             }
             Some(percent) => return percent,
             None => {
-                let message = format!("`{}` is no percentage", cut(text));
-                problems.add(FIELD, message, "write it like 50%");
+                let message = format!("`{}` is not a valid percentage", cut(text));
+                problems.add(FIELD, message, "use a value such as 50%");
             }
         }
         Percent::default()
@@ -288,8 +289,8 @@ mod tests {
         let said = draft.check(None).unwrap_err().to_string();
         for part in [
             "host: ",
-            "write example.com",
-            "packets: 0 packets",
+            "use example.com",
+            "packets: 0 is out of range",
             "max_loss: `half`",
         ] {
             assert!(said.contains(part), "{part}: {said}");

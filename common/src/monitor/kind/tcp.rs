@@ -74,8 +74,8 @@ impl TcpDraft {
         if let Some(length) = expect.as_ref().map(|text| text.as_bytes().len())
             && length > EXPECT_MAX
         {
-            let message = format!("the text is {length} bytes long");
-            problems.add("expect", message, format!("keep it within {EXPECT_MAX}"));
+            let message = format!("the text is too long ({length} bytes)");
+            problems.add("expect", message, format!("use at most {EXPECT_MAX} bytes"));
         }
         let tls = SpeaksTls::chosen(over_tls);
         let options = self.options.check(tls, policy, &mut problems);
@@ -267,7 +267,7 @@ mod tests {
     fn a_scheme_of_tls_needs_tls() {
         for given in ["tls://cache:6379", "REDISS://:hunter2@cache/0"] {
             let said = draft(given).check(None).unwrap_err().to_string();
-            let remedy = "add --over-tls, or write cache:6379 to check without TLS";
+            let remedy = "add --over-tls, or use cache:6379 to check without TLS";
             assert!(
                 said.ends_with(remedy) && !said.contains("hunter2"),
                 "{said}"

@@ -28,10 +28,10 @@ fn names_have_letters_and_digits_of_any_script() {
     }
     assert_eq!(
         refusal("Müller & Söhne"),
-        "leave out `&`: names have letters, digits, spaces and . _ -"
+        "remove `&`: names can contain only letters, digits, spaces and . _ -"
     );
     for bad in ["a/b", "✅ api", "½", "a\u{20e3}", "\u{e000}a", "\u{378}a"] {
-        assert!(refusal(bad).starts_with("leave out `"), "{bad}");
+        assert!(refusal(bad).starts_with("remove `"), "{bad}");
     }
 }
 
@@ -56,51 +56,51 @@ fn what_nobody_sees_is_refused_by_its_name() {
     for (text, said) in [
         (
             "pay\u{200b}ments",
-            "delete character 4, a zero-width space (U+200B)",
+            "remove character 4, a zero-width space (U+200B)",
         ),
-        ("api\u{ad}2", "delete character 4, a soft hyphen (U+00AD)"),
+        ("api\u{ad}2", "remove character 4, a soft hyphen (U+00AD)"),
         (
             "\u{feff}api",
-            "delete character 1, a byte order mark (U+FEFF)",
+            "remove character 1, a byte order mark (U+FEFF)",
         ),
         (
             "a\u{202e}b",
-            "delete character 2, a mark of the writing direction (U+202E)",
+            "remove character 2, a text direction mark (U+202E)",
         ),
         (
             "葛\u{e0100}",
-            "delete character 2, a variation selector (U+E0100)",
+            "remove character 2, a variation selector (U+E0100)",
         ),
         (
             "a\u{3164}b",
-            "delete character 2, an invisible character (U+3164)",
+            "remove character 2, an invisible character (U+3164)",
         ),
         (
             "a\u{34f}b",
-            "delete character 2, an invisible character (U+034F)",
+            "remove character 2, an invisible character (U+034F)",
         ),
         (
             "a\u{7}b",
-            "delete character 2, a control character (U+0007)",
+            "remove character 2, a control character (U+0007)",
         ),
         (
             "a\u{200d}b",
-            "delete character 2, a joiner that joins nothing here (U+200D)",
+            "remove character 2, a misplaced zero-width joiner or non-joiner (U+200D)",
         ),
         (
             "a\u{a0}b",
-            "write a plain space for character 2, a no-break space (U+00A0)",
+            "replace character 2, a no-break space (U+00A0), with a regular space",
         ),
         (
             "a\u{3000}b",
-            "write a plain space for character 2, a space of another width (U+3000)",
+            "replace character 2, a non-standard space (U+3000), with a regular space",
         ),
         (
             "a\tb",
-            "write a plain space for character 2, a tab (U+0009)",
+            "replace character 2, a tab (U+0009), with a regular space",
         ),
-        ("eu–west", "write `-` for `–`"),
-        ("eu\u{2212}1", "write `-` for `\u{2212}`"),
+        ("eu–west", "replace `–` with `-`"),
+        ("eu\u{2212}1", "replace `\u{2212}` with `-`"),
     ] {
         assert_eq!(refusal(text), said);
     }
@@ -123,7 +123,10 @@ fn joiners_are_taken_where_they_change_how_letters_are_written() {
         "क्\u{200d}",
         "م\u{200c}\u{200c}ی",
     ] {
-        assert!(refusal(bad).contains("joins nothing here"), "{bad}");
+        assert!(
+            refusal(bad).contains("misplaced zero-width joiner"),
+            "{bad}"
+        );
     }
 }
 
@@ -136,7 +139,10 @@ fn marks_stand_on_letters_and_do_not_pile_up() {
         "a \u{301}b".to_owned(),
         "\u{301}a".to_owned(),
     ] {
-        assert!(refusal(&bad).contains("a mark stands on a letter"), "{bad}");
+        assert!(
+            refusal(&bad).contains("combining marks must follow a letter"),
+            "{bad}"
+        );
     }
 }
 

@@ -184,9 +184,9 @@ impl Answer {
             _ => FailureKind::Transient,
         };
         let text = match status {
-            300..=399 => format!("answered {status}; redirects are not followed"),
-            410 => format!("answered {status}: wants no more"),
-            _ => format!("answered {status}"),
+            300..=399 => format!("HTTP {status}; redirects are not followed"),
+            410 => format!("HTTP {status}: the endpoint is permanently gone"),
+            _ => format!("HTTP {status}"),
         };
         Self::Failed(Failure {
             kind,

@@ -419,7 +419,7 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
             .for_each(|row| drop(desk.fail(row)));
     }
     let channel = channel_id(B);
-    let error = "answered 503".to_owned();
+    let error = "HTTP 503".to_owned();
     let since = START;
     let failing = Report::Failing {
         channel,
@@ -455,7 +455,7 @@ fn a_row_is_given_up_after_a_day() {
             .for_each(|row| drop(desk.fail(row)));
     }
     assert_eq!(desk.now.since(START), EXPIRY);
-    let dead = RowState::Dead("given up after 24 h: answered 503".to_owned());
+    let dead = RowState::Dead("gave up after 24h: HTTP 503".to_owned());
     assert_eq!(desk.state(1), &dead);
 }
 
@@ -482,7 +482,7 @@ fn a_test_is_tried_once_and_reports_no_failure() {
     let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
     assert_eq!(desk.add(vec![test]), [1]);
     desk.fail(1);
-    assert_eq!(desk.state(1), &RowState::Dead("answered 503".to_owned()));
+    assert_eq!(desk.state(1), &RowState::Dead("HTTP 503".to_owned()));
     assert_eq!(desk.reports, []);
 }
 

@@ -111,12 +111,12 @@ fn each_matcher_that_does_not_fit_is_named_with_what_is() {
     other.events = vec!["system".to_owned()];
     let all = explain(&monitor(&[]), &routing(&[1], vec![other]));
     let expected = [
-        "event: it takes system incidents alone",
-        "scope: it takes regional, this is global",
-        "severity: it takes info, warning, this is critical",
-        "monitor: it takes shop",
-        "label: it wants team=web, the monitor has team=core",
-        "label: it wants tier=1, the monitor has none",
+        "event: matches only system incidents",
+        "scope: matches only regional (not global)",
+        "severity: matches only info, warning (not critical)",
+        "monitor: matches only shop",
+        "label: requires team=web, but the monitor has team=core",
+        "label: requires tier=1, but the monitor has no tier label",
     ];
     assert_eq!(reasons(&all[0]), expected);
     assert!(all[0].heard.is_empty());
@@ -179,7 +179,7 @@ fn warnings_are_explained_where_a_monitor_may_give_them() {
         assert_eq!(by(one), [(2, None, vec![By::Route(route_id(2))])]);
         assert_eq!(
             reasons(one),
-            ["severity: it takes critical, this is warning"]
+            ["severity: matches only critical (not warning)"]
         );
     }
     watched.spec.kind = monitor(&[]).spec.kind;

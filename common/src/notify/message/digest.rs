@@ -61,8 +61,8 @@ impl Group {
             Self::StillDown => ("Still down", Marker::Red),
             Self::System => ("System", Marker::Red),
             Self::Regional => ("Regional", Marker::Yellow),
-            Self::Warned => ("With a warning", Marker::Yellow),
-            Self::DownAndUp => ("Down and up again", Marker::Green),
+            Self::Warned => ("With warnings", Marker::Yellow),
+            Self::DownAndUp => ("Down and recovered", Marker::Green),
             Self::Recovered => ("Recovered", Marker::Green),
             Self::Closed => ("Closed", Marker::Grey),
             Self::Updated => ("Updated", Marker::Grey),
@@ -91,7 +91,7 @@ impl Message {
             }
         }
         if let Some(down) = down_now {
-            message.say("Down now", down.to_string());
+            message.say("Total down now", down.to_string());
             // Green would be read as "all clear".
             if down > 0 && marker == Marker::Green {
                 message.marker = Marker::Grey;
@@ -100,7 +100,7 @@ impl Message {
         if let Some(channels) = copies_of {
             message.say(
                 "Copy",
-                format!("includes what {channels} could not deliver"),
+                format!("includes notifications that {channels} could not deliver"),
             );
         }
         let base = bodies.iter().find_map(|body| body.data.public_url());
@@ -152,7 +152,7 @@ fn list(bodies: &[&Body], room: usize) -> String {
         .collect();
     match bodies.len() - names.len() {
         0 => names.join(", "),
-        all if names.is_empty() => format!("{all} not named here"),
+        all if names.is_empty() => format!("{all} not listed"),
         more => format!("{} and {more} more", names.join(", ")),
     }
 }
@@ -202,9 +202,9 @@ mod tests {
         ];
         assert_eq!(
             Message::digest(&bodies.concat(), Some(7), None).to_text(),
-            "SUMMARY: 2 down, 1 still down, 1 down and up again, 1 recovered\n\n\
-             Down: shop, blog\nStill down: old\nDown and up again: blip\nRecovered: db\n\
-             Down now: 7\n\nhttps://example.org/mon/incidents\n"
+            "SUMMARY: 2 down, 1 still down, 1 down and recovered, 1 recovered\n\n\
+             Down: shop, blog\nStill down: old\nDown and recovered: blip\nRecovered: db\n\
+             Total down now: 7\n\nhttps://example.org/mon/incidents\n"
         );
     }
 

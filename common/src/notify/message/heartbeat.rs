@@ -56,7 +56,7 @@ fn of_end(
 ) -> Message {
     let how = match incident.resolution.as_deref() {
         Some("recovered") | None => None,
-        Some("forced") => Some("by hand, before its job was well again"),
+        Some("forced") => Some("manually, before the job recovered"),
         Some("paused") => Some("the heartbeat was paused"),
         Some("removed") => Some("the heartbeat was removed"),
         Some("reassigned") => Some("the heartbeat was changed"),
@@ -75,11 +75,11 @@ fn of_end(
     message
 }
 
-/// `every 25h, grace 10m`, or `0 2 * * * (Europe/Berlin), grace 10m`.
+/// `every 25h, grace period 10m`, or `0 2 * * * (Europe/Berlin), grace period 10m`.
 fn expected(heartbeat: &HeartbeatPart) -> String {
     let grace = match heartbeat.grace_seconds.0 {
         Duration::ZERO => String::new(),
-        grace => format!(", grace {}", duration::format(grace)),
+        grace => format!(", grace period {}", duration::format(grace)),
     };
     let zone = heartbeat.time_zone.as_deref().unwrap_or_default();
     match (&heartbeat.expected_every_seconds, &heartbeat.cron) {
@@ -136,7 +136,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 
     #[test]
     fn a_job_that_begins_and_never_ends_is_told_from_one_that_is_silent() {
-        let why = "runs begin, none has ended since 2026-03-01 09:02 UTC";
+        let why = "runs have started, but none has finished since 2026-03-01 09:02 UTC";
         let dying = heartbeat_incident(ReasonCode::HeartbeatMissed, why, daily());
         let start = format!("MISSED: nightly_cleanup heartbeat\n\nReason: {why}\nExpected: ");
         let dying = text(&dying);
@@ -179,7 +179,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
         );
         incident.resolution = Some(Resolution::Forced);
         let closed = text(&incident);
-        let how = "\nClosed: by hand, before its job was well again\n";
+        let how = "\nClosed: manually, before the job recovered\n";
         assert!(closed.contains(how), "{closed}");
     }
 

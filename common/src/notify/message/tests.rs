@@ -52,7 +52,7 @@ fn up_says_how_long_it_was_down() {
 UP: api.example.com/health (api)
 
 Down for: 4m 12s
-Regions: AP-Southeast, EU-West, US-East — 3 of 3
+Passing: AP-Southeast, EU-West, US-East — 3 of 3
 Started: 2026-03-01 10:02:03 UTC
 
 https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
@@ -67,11 +67,11 @@ fn a_regional_failure_is_called_so() {
     let widened = text(&mut incident, Widened);
     assert!(widened.starts_with("DOWN: "), "{widened}");
     assert!(
-        widened.contains("Change: was regional until now\n"),
+        widened.contains("Change: the regional incident became global\n"),
         "{widened}"
     );
     assert!(text(&mut incident, Narrowed).starts_with("REGIONAL: "));
-    assert!(text(&mut incident, Resolved).contains("Failed in part for: 4m 12s\n"));
+    assert!(text(&mut incident, Resolved).contains("Regional outage for: 4m 12s\n"));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn an_end_by_hand_is_called_so() {
     incident.resolution = Some(Resolution::Forced);
     let body = Body::of_incident("incident.resolved", &incident, "").unwrap();
     let text = Message::render(&body, &BTreeMap::new(), None).to_text();
-    let how = "\nClosed: by hand, while it was still down\n";
+    let how = "\nClosed: manually, while the monitor was still down\n";
     assert!(text.contains(how), "{text}");
 }
 
@@ -146,7 +146,7 @@ fn names_that_the_operator_set_are_shown() {
         "{text}"
     );
     assert!(
-        text.contains("Copy: ops-slack could not deliver this\n"),
+        text.contains("Copy: ops-slack could not deliver this notification\n"),
         "{text}"
     );
 }
@@ -157,7 +157,9 @@ fn system_incidents_and_tests_have_a_first_fact_too() {
     let opened = text(&mut lost, Opened);
     assert!(opened.starts_with("SYSTEM: region us-east has no agent\n\nAffects: api\n"));
     let resolved = text(&mut lost, Resolved);
-    assert!(resolved.starts_with("SYSTEM RESOLVED: region us-east has no agent\n\nLasted: 4m 12s"));
+    assert!(
+        resolved.starts_with("SYSTEM RESOLVED: region us-east has no agent\n\nDuration: 4m 12s")
+    );
     let test = Message::render(&Body::of_test(START), &BTreeMap::new(), None);
     assert!(test.title.starts_with("TEST: ") && test.link.is_none());
 }

@@ -72,13 +72,13 @@ mod tests {
     #[test]
     fn a_warning_says_what_was_seen_and_since_when() {
         let threshold = Duration::from_millis(800);
-        let slow = Reason::new(ReasonCode::Latency, "took 1.20 s, over 800ms");
+        let slow = Reason::new(ReasonCode::Latency, "took 1.20 s, exceeding 800ms");
         assert_eq!(
             said(WarningAbout::Degraded { threshold }, slow),
             "\
 SLOW: api.example.com/health (api)
 
-Reason: took 1.20 s, over 800ms
+Reason: took 1.20 s, exceeding 800ms
 Since: 2026-03-01 10:02:03 UTC
 
 https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
@@ -91,7 +91,7 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
                 Reason::new(code, text),
             )
         };
-        let fast = over(ReasonCode::Latency, "answers are fast enough again");
+        let fast = over(ReasonCode::Latency, "response times are back to normal");
         assert!(
             fast.starts_with(
                 "NO LONGER SLOW: api.example.com/health (api)\n\nSlow for: 12m 11s\n\n"

@@ -116,10 +116,20 @@ fn a_refusal_counts_by_its_status_also_when_cut_off_and_repeats_no_secret() {
 fn settings_that_cannot_work_are_refused() {
     for (service, name, value, said) in [
         ("teams", URL, "https://acme.webhook.office.com/x", "retired"),
-        ("pagerduty", "key", "u+rest-api-key", "has 14 characters"),
-        ("pagerduty", "key", "", "is empty"),
-        ("pagerduty", "key", &"x".repeat(257), "has 257 bytes"),
-        ("ntfy", "topic", "x", "is no setting"),
+        (
+            "pagerduty",
+            "key",
+            "u+rest-api-key",
+            "must be 32 characters long, not 14",
+        ),
+        ("pagerduty", "key", "", "is required"),
+        (
+            "pagerduty",
+            "key",
+            &"x".repeat(257),
+            "is too long (257 bytes)",
+        ),
+        ("ntfy", "topic", "x", "unknown setting"),
     ] {
         let mut settings = Settings::default();
         settings.set(name, value);

@@ -28,8 +28,8 @@ pub static DISCORD: Service = Service {
     settings: &[Setting::secret(
         URL,
         "--discord <URL>",
-        "The webhook's URL",
-        "A Discord webhook; @FILE or env:NAME",
+        "Webhook URL",
+        "Discord webhook URL; accepts @FILE or env:NAME",
     )],
     requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
     answer: |settings, reply| answer(settings.get(URL), reply),
@@ -37,8 +37,8 @@ pub static DISCORD: Service = Service {
         kinds: &["discord", "slack"],
         hosts: &HOSTS,
         place,
-        remedy: "in Discord choose Edit channel, Integrations, Webhooks, Copy webhook URL and give it \
-                 as `--discord`; it begins with https://discord.com/api/webhooks/",
+        remedy: "in Discord, choose Edit channel > Integrations > Webhooks > Copy webhook URL, \
+            and pass the URL to `--discord`; it starts with https://discord.com/api/webhooks/",
     }),
     ..Service::DEFAULT
 };

@@ -13,12 +13,12 @@ use crate::notify::marker::Marker;
 pub static NTFY: Service = Service {
     name: "ntfy",
     title: "ntfy",
-    about: "A topic of ntfy",
+    about: "An ntfy topic",
     settings: &[Setting::secret(
         URL,
         "--ntfy <URL>",
-        "The topic's URL, such as https://ntfy.sh/TOPIC",
-        "ntfy, by the URL of a topic; @FILE or env:NAME",
+        "Topic URL, such as https://ntfy.sh/TOPIC",
+        "ntfy topic URL; accepts @FILE or env:NAME",
     )],
     check,
     requests,
@@ -33,8 +33,8 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
     if root_and_topic(settings.get(URL)).is_none() {
         problems.add(
             "ntfy.url",
-            "is not the URL of a topic",
-            "write https://ntfy.sh/TOPIC; a topic has 1 to 64 of a-z A-Z 0-9 _ -",
+            "is not a topic URL",
+            "use https://ntfy.sh/TOPIC, where TOPIC is 1 to 64 letters, digits, `_` or `-`",
         );
     }
 }

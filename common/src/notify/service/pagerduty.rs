@@ -15,13 +15,13 @@ use crate::notify::reminders;
 pub static PAGERDUTY: Service = Service {
     name: "pagerduty",
     title: "PagerDuty",
-    about: "A service of PagerDuty",
+    about: "A PagerDuty service",
     settings: &[
         Setting::secret(
             KEY,
             "--pagerduty <KEY>",
-            "The integration key of an Events API v2 integration",
-            "PagerDuty, by the key of an Events API v2 integration; @FILE or env:NAME",
+            "Events API v2 integration key",
+            "PagerDuty Events API v2 integration key; accepts @FILE or env:NAME",
         ),
         Setting::OTHER_ADDRESS,
     ],
@@ -52,8 +52,8 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
     {
         problems.add(
             "pagerduty.key",
-            format!("has {length} characters, an integration key has {KEY_LEN}"),
-            "copy it from the service in PagerDuty: Integrations, Events API v2",
+            format!("must be {KEY_LEN} characters long, not {length}"),
+            "copy the integration key from the PagerDuty service (Integrations > Events API v2)",
         );
     }
 }

@@ -28,8 +28,8 @@ impl Setting {
         ..Self::secret(
             URL,
             "--url <URL>",
-            "Replaces the service's own address",
-            "Replaces the service's own address: another region, a server of yours",
+            "Overrides the default API URL of the service",
+            "Override the service's API URL, for another region or a self-hosted server",
         )
     };
 

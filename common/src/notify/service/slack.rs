@@ -26,12 +26,12 @@ use crate::notify::message::{Fact, Message};
 pub static SLACK: Service = Service {
     name: "slack",
     title: "Slack",
-    about: "A Slack incoming webhook, or a service that takes the same",
+    about: "A Slack incoming webhook or a Slack-compatible service",
     settings: &[Setting::secret(
         URL,
         "--slack <URL>",
-        "The webhook's URL",
-        "A Slack incoming webhook, or a service that takes the same; @FILE or env:NAME",
+        "Webhook URL",
+        "Slack or Slack-compatible incoming webhook URL; accepts @FILE or env:NAME",
     )],
     requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
     answer: |settings, reply| answer(settings.get(URL), reply),
@@ -39,8 +39,8 @@ pub static SLACK: Service = Service {
         kinds: &["slack"],
         hosts: &[HOOKS],
         place,
-        remedy: "make one at https://api.slack.com/apps (your app, Incoming Webhooks) and give it as \
-                 `--slack`; its URL begins with https://hooks.slack.com/services/",
+        remedy: "create a webhook at https://api.slack.com/apps (your app > Incoming Webhooks), \
+            and pass its URL to `--slack`; it starts with https://hooks.slack.com/services/",
     }),
     ..Service::DEFAULT
 };
@@ -113,7 +113,7 @@ pub fn payload(message: &Message) -> String {
         "blocks": [heading],
     });
     let mut blocks: Vec<Value> = sections(message).iter().map(section).collect();
-    let link = link.map(|link| format!("<{link}|Open the {}>", message.link_to));
+    let link = link.map(|link| format!("<{link}|View {}>", message.link_to));
     let ack_link = ack_link.map(|link| format!("<{link}|Acknowledge>"));
     blocks.extend(
         link.into_iter()

@@ -11,23 +11,23 @@ use crate::notify::chat;
 pub static TEAMS: Service = Service {
     name: "teams",
     title: "Teams",
-    about: "A workflow of Microsoft Teams",
+    about: "A Microsoft Teams workflow",
     settings: &[
         Setting::secret(
             URL,
             "--teams <URL>",
-            "The URL of the workflow's webhook",
-            "Microsoft Teams, by the webhook of a workflow; @FILE or env:NAME",
+            "Webhook URL of the workflow",
+            "Microsoft Teams workflow webhook URL; accepts @FILE or env:NAME",
         ),
         Setting::option(
             CARD,
             "--card <FORM>",
-            "bare: for a Teams workflow that wants the card without its envelope",
+            "Set to `bare` if the Teams workflow expects the card without a message envelope",
         ),
     ],
     check,
     requests,
-    caveat: Some("only the workflow's run history shows whether it was posted"),
+    caveat: Some("check the workflow's run history to confirm that it was posted"),
     ..Service::DEFAULT
 };
 
@@ -45,16 +45,16 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
     if format!(".{host}").ends_with(".webhook.office.com") {
         problems.add(
             "teams.url",
-            format!("{host} is a connector, which Microsoft has retired"),
-            "in Teams choose Workflows, make one that starts with a webhook, and give its URL",
+            format!("{host} is an Office 365 connector, which Microsoft has retired"),
+            "in Teams, open Workflows, create a workflow with a webhook trigger, and use its URL",
         );
     }
     let card = settings.get(CARD);
     if !matches!(card, "" | "bare") {
         problems.add(
             "teams.card",
-            format!("`{card}` is no form of a card"),
-            "write bare, or leave it out",
+            format!("unknown card format `{card}`"),
+            "use `bare`, or omit the setting",
         );
     }
 }
@@ -90,7 +90,7 @@ fn card(message: &Message) -> Value {
         let url = chat::link(link.as_ref()?)?;
         Some(json!({ "type": "Action.OpenUrl", "title": title, "url": url }))
     };
-    let open = button(&format!("Open the {}", message.link_to), &message.link);
+    let open = button(&format!("View {}", message.link_to), &message.link);
     let buttons = open
         .into_iter()
         .chain(button("Acknowledge", &message.ack_link));

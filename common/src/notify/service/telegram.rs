@@ -13,18 +13,18 @@ use crate::notify::chat;
 pub static TELEGRAM: Service = Service {
     name: "telegram",
     title: "Telegram",
-    about: "A chat of Telegram, by a bot",
+    about: "A Telegram chat, notified through a bot",
     settings: &[
         Setting::secret(
             TOKEN,
             "--telegram <TOKEN:CHAT>",
-            "The bot's token, as BotFather gives it",
-            "Telegram, by a bot's token and a chat; @FILE or env:NAME",
+            "Bot token from BotFather",
+            "Telegram bot token and chat ID; accepts @FILE or env:NAME",
         ),
         Setting::option(
             CHAT,
             "--chat <CHAT>",
-            "The number or @name of the Telegram chat, unless it follows the token",
+            "Telegram chat ID or @name, if it is not appended to the token",
         ),
         Setting::OTHER_ADDRESS,
     ],
@@ -68,16 +68,20 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
     if !parts.is_some_and(|(bot, secret)| bot.parse::<u64>().is_ok() && is_word(secret)) {
         problems.add(
             "telegram.token",
-            "is not a bot's token",
-            "BotFather gives one such as 123456:ABC-DEF",
+            "is not a valid bot token",
+            "use the token from BotFather, such as 123456:ABC-DEF",
         );
     }
-    let remedy = "write TOKEN:CHAT or set `chat`, such as -1001234567890 or @name";
+    let remedy = "use TOKEN:CHAT or set `chat` to a value such as -1001234567890 or @name";
     match settings.get(CHAT) {
-        "" => problems.add("telegram.token", "names no chat", remedy),
+        "" => problems.add("telegram.token", "does not specify a chat", remedy),
         chat if chat.parse::<i64>().is_ok() || chat.strip_prefix('@').is_some_and(is_word) => {}
         // Not repeated: written in the wrong order, it is the secret.
-        _ => problems.add("telegram.chat", "is neither a number nor an @name", remedy),
+        _ => problems.add(
+            "telegram.chat",
+            "is not a numeric chat ID or an @name",
+            remedy,
+        ),
     }
 }
 

@@ -147,7 +147,7 @@ fn quiet_hours_of_one_channel_delay_no_other() {
 #[test]
 fn what_is_over_or_taken_by_then_is_not_told_and_says_why() {
     for (kind, why) in [
-        (Resolved, "over"),
+        (Resolved, "ended before the silence did"),
         (Acknowledged, "acknowledged"),
         (Narrowed, "scope changed"),
     ] {

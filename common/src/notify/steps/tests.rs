@@ -122,7 +122,7 @@ fn a_step_that_is_due_says_how_the_incident_stands_and_its_channel_hears_the_end
     assert_eq!(body.data.transition.as_ref().unwrap().kind, "opened");
     let text = Message::render(&body, &row.region_names, None).to_text();
     assert!(text.starts_with("DOWN: api.example.com/health"), "{text}");
-    let why = "Escalated: nobody took it within 5m (route route-1)\n";
+    let why = "Escalated: not acknowledged within 5m (route route-1)\n";
     assert!(text.contains(why), "{text}");
     desk.told.clear();
     desk.moves(Acknowledged).moves(Resolved);
@@ -139,7 +139,7 @@ fn a_step_that_is_due_says_how_the_incident_stands_and_its_channel_hears_the_end
 fn nothing_fires_after_an_acknowledgement_and_the_recovery_still_comes() {
     let mut desk = Desk::new(Scope::Global, escalating());
     desk.moves(Opened).moves(Acknowledged);
-    let why = "ada acknowledged the incident before this step was due";
+    let why = "ada acknowledged the incident before this escalation step was due";
     assert_eq!(desk.why_not(), why);
     desk.moves(Resolved);
     assert_eq!(desk.told().last(), Some(&(1, "incident.resolved")));
@@ -196,7 +196,7 @@ fn a_channel_that_was_told_is_not_told_again() {
     let mut desk = Desk::new(Scope::Global, escalating());
     desk.moves(Opened);
     desk.fire(0, START + 5 * MINUTE);
-    let again = "the channel was told of the incident already";
+    let again = "the channel was already notified of the incident";
     assert_eq!(desk.why_not(), again);
 }
 
@@ -283,14 +283,14 @@ fn everything_that_is_wrong_with_steps_is_said_at_once() {
     assert_eq!(
         said(&wrong, &["resolved"]),
         "\
-then: steps tell of a beginning, and this route does not ask for `opened`; add `opened` to its events
-then: channel `channel-1` was told before the step after 5m; a step tells somebody else
-then: 5m comes after 5m; let the steps grow
-then: the step after 5m leads nowhere; name a channel
-then: a step after 8d; use 1s to 7d"
+then: escalation steps require the `opened` event; add `opened` to the route's events
+then: channel `channel-1` is already notified before the step at 5m; escalate to a different channel
+then: delay 5m is not longer than the previous delay, 5m; list the steps in order of increasing delay
+then: the escalation step at 5m has no channel; specify a channel
+then: escalation delay 8d is out of range; use 1s to 7d"
     );
     let many: Vec<Step> = (1..=11).map(|n| step(n, &[10 + n as u8])).collect();
-    assert!(said(&many, &[]).starts_with("then: 11 steps; a route has at most 10"));
+    assert!(said(&many, &[]).starts_with("then: too many escalation steps (11, limit 10)"));
 }
 
 /// What happens next: a transition, or some step that waits is asked for; and the routes as they

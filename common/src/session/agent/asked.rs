@@ -144,6 +144,6 @@ fn not_assigned(monitor: MonitorId) -> Reason {
 }
 
 fn unreadable() -> Reason {
-    let text = "this agent's version cannot make such a check; update the agent";
+    let text = "this agent version does not support the check; upgrade the agent";
     Reason::new(ReasonCode::AgentCapability, text)
 }

@@ -258,7 +258,9 @@ fn beyond_limit(item: &Assigned, limit: usize) -> Assigned {
         reject: Reject {
             monitor: item.monitor(),
             why: RejectWhy::Limit,
-            text: format!("an agent takes at most {limit} monitors; add agents to the region"),
+            text: format!(
+                "the agent has reached its monitor limit ({limit}); add agents to the region"
+            ),
         },
     }
 }

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use vigilmon_common::plural::counted;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -18,13 +19,13 @@ const BESIDE_MAX: usize = 5;
 /// What is done with agents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AgentCommand {
-    /// All agents, by region
+    /// List agents by region
     List(ListArgs),
-    /// One agent
+    /// Show the details of an agent
     Show(Named),
-    /// Revoke one agent: it is let go at once and cannot come back
+    /// Revoke an agent: disconnect it and prevent it from reconnecting
     Revoke(Named),
-    /// Tokens that let agents in
+    /// Manage agent tokens
     #[command(subcommand)]
     Token(TokenCommand),
 }
@@ -32,7 +33,7 @@ pub(crate) enum AgentCommand {
 /// Which agents.
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
-    /// Only of this region
+    /// List only agents in this region
     #[arg(long, value_name = "REGION")]
     region: Option<String>,
 }
@@ -40,39 +41,47 @@ pub(crate) struct ListArgs {
 /// An agent by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name, or its id; the first characters of the id will do
+    /// Agent name, ID or unique ID prefix
     name: String,
 }
 
 /// What is done with tokens of agents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Make a token for the agents of a region; the region exists from then on
+    /// Create an agent token, and its region if it does not exist
+    #[command(after_help = "Examples:\n  \
+        vigilmon agent token add --region eu-west\n  \
+        vigilmon agent token add --region us-east --ttl 90d --label rack-2")]
     Add(TokenAddArgs),
-    /// All tokens, newest first
+    /// List agent tokens, newest first
     List,
-    /// Revoke a token: its agents are let go at once
+    /// Revoke an agent token and disconnect the agents that use it
     Revoke(TokenId),
 }
 
 /// A new token.
 #[derive(Args, Debug)]
 pub(crate) struct TokenAddArgs {
-    /// The region that its agents vote for
+    /// Region of the agents that will use the token
     #[arg(long, value_name = "REGION")]
     region: String,
-    /// How long it is good; until it is revoked when absent
+    /// Lifetime of the token, such as 90d [default: no expiry]
     #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
     ttl: Option<std::time::Duration>,
-    /// What it is for
-    #[arg(long, value_name = "TEXT", default_value = "")]
+    /// Description of the token
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     label: String,
 }
 
 /// A token by id.
 #[derive(Args, Debug)]
 pub(crate) struct TokenId {
-    /// Its id
+    /// Agent token ID
     id: String,
 }
 
@@ -116,7 +125,7 @@ pub(crate) async fn run(
                 r#ref: name.clone(),
             };
             let agent = client.fleet().revoke_agent(request).await?.into_inner();
-            let text = format!("revoked {} of {}", agent.name, agent.region);
+            let text = format!("revoked {} in region {}", agent.name, agent.region);
             Ok(done(format, &text, &agent_json(&agent)))
         }
         AgentCommand::Token(command) => token(command, client, format).await,
@@ -144,7 +153,9 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
             value["token"] = json!(made.secret);
             done(format, &made.secret, &value);
             if format == Format::Table {
-                output::note("shown this once; give it to the agent as VIGILMON_AGENT_TOKEN");
+                output::note(
+                    "the token is shown only once; set it as VIGILMON_AGENT_TOKEN on the agent",
+                );
             }
             let known: Vec<&str> = known.iter().map(|region| region.id.as_str()).collect();
             for line in new_region(&token, &known) {
@@ -165,7 +176,7 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
                     output::data(format, &tokens.iter().map(token_json).collect::<Value>())
                 }
                 Format::Table => output::table(
-                    ["ID", "REGION…", "STATE", "UNTIL", "LABEL…"],
+                    ["ID", "REGION…", "STATE", "EXPIRES", "LABEL…"],
                     tokens.iter().map(token_row).collect(),
                 ),
             }
@@ -195,13 +206,13 @@ fn new_region(token: &v1::AgentToken, known: &[&str]) -> Vec<String> {
     }
     let beside = match known {
         [] => String::new(),
-        few if few.len() <= BESIDE_MAX => format!(" beside {}", few.join(", ")),
-        many => format!(" beside {} others", many.len()),
+        few if few.len() <= BESIDE_MAX => format!(" (in addition to {})", few.join(", ")),
+        many => format!(" (in addition to {} others)", many.len()),
     };
     vec![
-        format!("the region {region} is new{beside}: new monitors are watched from it too"),
+        format!("created region {region}{beside}; new monitors will be checked from it"),
         format!(
-            "hint: to take it back: `vigilmon agent token revoke {}`, then `vigilmon region remove {region}`",
+            "hint: to undo this, run `vigilmon agent token revoke {}`, then `vigilmon region remove {region}`",
             token.id
         ),
     ]
@@ -245,16 +256,13 @@ fn agent_row(agent: &v1::Agent) -> [String; 5] {
 }
 
 fn agent_lines(agent: &v1::Agent) -> Vec<String> {
+    let since = format::time_text(agent.since.as_ref());
     let mut lines = vec![
         format!("{} ({})", agent.name, agent.id),
-        format!("  region    {}", agent.region),
-        format!(
-            "  state     {} since {} UTC",
-            state(agent),
-            format::time_text(agent.since.as_ref())
-        ),
-        format!("  build     {}", agent.build),
-        format!("  monitors  {}", agent.monitors),
+        format::field("Region", &agent.region),
+        format::field("State", &format!("{} since {since} UTC", state(agent))),
+        format::field("Build", &agent.build),
+        format::field("Monitors", &agent.monitors.to_string()),
     ];
     for rejected in &agent.rejected {
         // One that is gone, or an older coordinator, has no name.
@@ -267,11 +275,11 @@ fn agent_lines(agent: &v1::Agent) -> Vec<String> {
     }
     let more = rejected_total(agent) - agent.rejected.len();
     if more > 0 {
-        lines.push(format!("  and {more} more that it cannot check"));
+        lines.push(format!("  cannot check {}", counted(more, "more monitor")));
     }
     for fault in &agent.faults {
         let text = format::reason_text(Some(fault));
-        lines.extend(format::wrapped("  fault     ", &text));
+        lines.extend(format::wrapped_field("Fault", &text));
     }
     lines
 }
@@ -311,7 +319,7 @@ fn token_row(token: &v1::AgentToken) -> [String; 5] {
     [
         token.id.clone(),
         token.region.clone(),
-        token_state(token).to_owned(),
+        format::token_state_text(token_state(token)),
         format::day_text(until),
         token.label.clone(),
     ]
@@ -346,7 +354,7 @@ mod tests {
         assert_eq!(of("eu-west"), "");
         let typo = of("eu-wset");
         assert!(
-            typo.contains("eu-wset is new beside eu-west, us-east: "),
+            typo.contains("created region eu-wset (in addition to eu-west, us-east); "),
             "{typo}"
         );
         assert!(
@@ -389,7 +397,7 @@ mod tests {
         assert!(lines.iter().all(|line| line.len() <= 80), "{lines:#?}");
         let text = lines.join("\n");
         assert!(text.contains("cannot check api: 10.0.0.1"), "{text}");
-        assert!(text.contains("and 7 more"), "{text}");
+        assert!(text.contains("cannot check 7 more monitors"), "{text}");
     }
 
     #[test]
@@ -410,6 +418,7 @@ mod tests {
             expire_time: None,
             ..token
         };
-        assert_eq!(token_row(&for_ever)[2..4], ["good", "-"]);
+        assert_eq!(token_row(&for_ever)[2..4], ["valid", "-"]);
+        assert_eq!(token_json(&for_ever)["state"], "good");
     }
 }

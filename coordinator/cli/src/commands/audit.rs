@@ -20,7 +20,7 @@ const MAX: usize = 10_000;
 /// Which part of the audit log.
 #[derive(Args, Debug)]
 pub(crate) struct AuditArgs {
-    /// All of this last while, such as 24h; the last 50 entries when absent
+    /// Show all entries from this period, such as 24h [default: the last 50 entries]
     #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
     since: Option<Duration>,
 }
@@ -51,18 +51,16 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
             output::data(format, &entries.iter().map(to_json).collect::<Value>());
         }
         Format::Table => output::table(
-            ["TIME (UTC)", "WHO…", "WHAT", "TO WHAT…", "HOW…"],
+            ["TIME (UTC)", "ACTOR…", "ACTION", "OBJECT…", "DETAIL…"],
             entries.iter().map(row).collect(),
         ),
     }
     if is_cut {
         let how = match args.since {
-            Some(_) => "a shorter --since leaves fewer out",
-            None => "all of the last day: --since 24h",
+            Some(_) => "use a shorter --since period",
+            None => "use --since 24h to show the last day",
         };
-        output::note(&format!(
-            "the newest {wanted} entries; there are more ({how})"
-        ));
+        output::note(&format!("showing only the newest {wanted} entries; {how}"));
     }
     Ok(exit::DONE)
 }

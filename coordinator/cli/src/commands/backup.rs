@@ -19,12 +19,13 @@ const STDOUT: &str = "-";
 const MODE: u32 = 0o600;
 /// What is said beside every backup.
 const KEYS: &str =
-    "the keys are not in it: keep DATA/secret.key (and ca.pem, ca.key) apart from it";
+    "the backup contains no keys; store DATA/secret.key, ca.pem and ca.key separately";
 
-/// Where to.
+/// Arguments of `backup`.
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  vigilmon backup vigilmon.backup")]
 pub(crate) struct BackupArgs {
-    /// The file to write, readable by you alone; `-` writes to stdout
+    /// File to write (with mode 0600), or - for standard output
     file: PathBuf,
 }
 
@@ -57,6 +58,6 @@ pub(crate) async fn run(args: &BackupArgs, client: &Client, format: Format) -> R
 }
 
 fn cannot(file: &str, error: &io::Error) -> Failure {
-    let hint = "name a file in a folder that you may write to";
+    let hint = "specify a file in a writable directory";
     Failure::new(exit::FAILED, format!("cannot write {file}: {error}"), hint)
 }

@@ -20,24 +20,29 @@ mod reach;
 /// What is done with channels.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ChannelCommand {
-    /// A new channel
+    /// Add a notification channel
+    #[command(after_help = "Examples:\n  \
+        vigilmon channel add on-call --email ops@example.com,lead@example.com\n  \
+        vigilmon channel add team --slack env:SLACK_WEBHOOK_URL\n  \
+        vigilmon channel add pager --webhook https://pager.example.com/vigilmon \\\n    \
+        --fallback on-call")]
     Add(AddArgs),
-    /// All channels
+    /// List channels
     List,
-    /// One channel
+    /// Show the details of a channel
     Show(Named),
-    /// Send a test message and say whether it arrived
+    /// Send a test notification and report the result
     Test(Named),
-    /// What was tried for it and what waits, newest first; or send one again
+    /// List pending notifications and delivery attempts, or resend a notification
     Deliveries(deliveries::DeliveriesArgs),
-    /// Remove it
+    /// Remove a channel
     Remove(Named),
 }
 
 /// A channel by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name or id
+    /// Channel name or ID
     name: String,
 }
 
@@ -45,10 +50,11 @@ pub(crate) struct Named {
 #[derive(Args, Debug)]
 #[command(
     group(clap::ArgGroup::new("kind").required(true).args(ChannelKind::choices())),
+    override_usage = "vigilmon channel add [OPTIONS] <NAME> --<TYPE> <DESTINATION>",
     mut_arg("secret", |arg| arg.requires("webhook"))
 )]
 pub(crate) struct AddArgs {
-    /// Its name
+    /// Name of the new channel
     name: String,
     #[command(flatten)]
     flags: Flags<v1::Channel>,
@@ -69,7 +75,7 @@ pub(crate) async fn run(
                     output::data(format, &all.iter().map(to_json).collect::<Value>())
                 }
                 Format::Table => output::table(
-                    ["NAME…", "KIND", "TARGET…", "FALLBACK…", "STATE…"],
+                    ["NAME…", "TYPE", "TARGET…", "FALLBACK…", "STATE…"],
                     all.iter().map(row).collect(),
                 ),
             }
@@ -127,17 +133,17 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
     };
     let answer = client.channels().test(request).await?.into_inner();
     if !answer.delivered {
-        let message = format!("the test to {name} did not arrive: {}", answer.detail);
+        let message = format!("the test notification to {name} failed: {}", answer.detail);
         return Err(Failure::new(
             exit::FAILED,
             message,
-            "a test is tried once; mend the channel and test it again",
+            "test notifications are not retried; fix the channel and test it again",
         ));
     }
     let value = json!({ "delivered": true, "detail": answer.detail, "key": answer.key });
     Ok(done(
         format,
-        &format!("the test arrived: {}", answer.detail),
+        &format!("test notification delivered: {}", answer.detail),
         &value,
     ))
 }
@@ -180,7 +186,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         &value,
     );
     if !fresh.is_empty() && format == Format::Table {
-        output::lines(&[format!("secret (shown this once): {fresh}")]);
+        output::lines(&[format!("secret (shown only once): {fresh}")]);
     }
     output::note(&reached);
     Ok(exit::DONE)
@@ -234,14 +240,15 @@ fn row(channel: &v1::Channel) -> [String; 5] {
 fn lines(channel: &v1::Channel, reached: &str) -> Vec<String> {
     let mut lines = vec![
         format!("{} ({})", channel.name, channel.id),
-        format!("  {:9} {}", kind(channel), channel.target),
-        format!("  state     {}", state(channel)),
+        format::field("Type", kind(channel)),
+        format::field("Target", &channel.target),
+        format::field("State", &state(channel)),
     ];
     if !channel.fallback.is_empty() {
-        lines.push(format!("  fallback  {}", channel.fallback));
+        lines.push(format::field("Fallback", &channel.fallback));
     }
     let words = reached.split_whitespace().map(str::to_owned);
-    lines.extend(format::filled("reach", words, " "));
+    lines.extend(format::filled("Routing", words, " "));
     lines
 }
 

@@ -7,6 +7,7 @@ use clap::Args;
 use prost::Message;
 use serde_json::{Value, json};
 use tokio_stream::StreamExt;
+use vigilmon_common::plural::counted;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
 
@@ -30,7 +31,8 @@ const NAMED_MAX: usize = 8;
 /// Which files.
 #[derive(Args, Debug)]
 pub(crate) struct Files {
-    /// Files, folders (all *.yaml and *.yml below) or - for standard input
+    /// Configuration files, directories (searched recursively for *.yaml and *.yml) or - for
+    /// standard input
     #[arg(
         short = 'f',
         long = "file",
@@ -41,37 +43,47 @@ pub(crate) struct Files {
     files: Vec<PathBuf>,
 }
 
-/// Make the configuration as files say, all of it or nothing
+/// Apply configuration files atomically
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  \
+    vigilmon apply -f vigilmon.yaml\n  \
+    vigilmon apply -f monitors/ --dry-run\n  \
+    vigilmon apply -f monitors/ --prune --label team=web")]
 pub(crate) struct ApplyArgs {
     #[command(flatten)]
     files: Files,
-    /// Only say what would be done
+    /// Print the changes without applying them
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     prune: PruneFlags,
 }
 
-/// Say what apply would change
+/// Show the changes that `apply` would make
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  \
+    vigilmon diff -f vigilmon.yaml\n  \
+    vigilmon diff -f monitors/ --exit-code")]
 pub(crate) struct DiffArgs {
     #[command(flatten)]
     files: Files,
-    /// Exit with 1 when something would change
+    /// Exit with status 1 if there are changes
     #[arg(long)]
     exit_code: bool,
     #[command(flatten)]
     prune: PruneFlags,
 }
 
-/// Print the configuration as YAML that apply takes; secrets are `keep`
+/// Export the configuration as YAML, with secrets replaced by `keep`
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  \
+    vigilmon export\n  \
+    vigilmon export --to vigilmon.yaml")]
 pub(crate) struct ExportArgs {
-    /// A file to write instead, whole or not at all; - is stdout
+    /// File to write atomically, or - for standard output [default: -]
     #[arg(long, value_name = "FILE")]
     to: Option<PathBuf>,
-    /// Replace the file where it exists: its comments go, and secrets that it holds
+    /// Overwrite an existing file. Any comments and secrets in it are lost
     #[arg(long, requires = "to")]
     force: bool,
 }
@@ -79,10 +91,11 @@ pub(crate) struct ExportArgs {
 /// What may go.
 #[derive(Args, Debug)]
 struct PruneFlags {
-    /// Remove monitors and heartbeats with the label that no file names; nothing else
+    /// Include the removal of monitors and heartbeats that match --label and are not in the files.
+    /// Other objects are never removed
     #[arg(long, requires = "label")]
     prune: bool,
-    /// The label of those that may go; several must all fit
+    /// Label that selects what --prune can remove. Repeat to require several labels
     #[arg(long, value_name = "K=V", requires = "prune")]
     label: Vec<String>,
 }
@@ -179,10 +192,7 @@ fn contents(whole: &v1::Configuration) -> String {
         (whole.heartbeats.len(), "heartbeat"),
         (whole.status_pages.len(), "status page"),
     ];
-    let counts = counts.map(|(count, what)| match count {
-        1 => format!("1 {what}"),
-        _ => format!("{count} {what}s"),
-    });
+    let counts = counts.map(|(count, what)| counted(count, what));
     counts.join(", ")
 }
 
@@ -247,9 +257,12 @@ async fn planned(
 ) -> Result<(v1::PlanResponse, v1::Configuration), Failure> {
     let bytes = read.wanted.encoded_len();
     if bytes + ENVELOPE > CONFIGURATION_MAX {
-        let message = format!("the configuration has {} MiB", bytes.div_ceil(1024 * 1024));
+        let message = format!(
+            "the configuration is too large ({} MiB)",
+            bytes.div_ceil(1024 * 1024)
+        );
         let most = CONFIGURATION_MAX / 1024 / 1024;
-        let hint = format!("keep it below {most} MiB, or apply parts of it one after the other");
+        let hint = format!("keep it below {most} MiB, or apply it in several parts");
         return Err(Failure::new(exit::FAILED, message, hint));
     }
     let request = v1::PlanRequest {
@@ -289,10 +302,9 @@ async fn carry_out(
         let conflict = status.code() == tonic::Code::Aborted;
         let mut failure = Failure::from(status);
         if conflict {
-            failure.messages = vec![
-                "somebody changed the configuration meanwhile; nothing was applied".to_owned(),
-            ];
-            failure.hint = "look with `vigilmon diff`, then apply again".to_owned();
+            failure.messages =
+                vec!["the configuration was changed concurrently; nothing was applied".to_owned()];
+            failure.hint = "review the changes with `vigilmon diff`, then apply again".to_owned();
         }
         failure
     })
@@ -340,7 +352,7 @@ impl<'a> Told<'a> {
         let mut lines: Vec<String> = self.steps.iter().map(line).collect();
         for made in self.secrets {
             let (channel, secret) = (&made.channel, &made.secret);
-            lines.push(format!("secret of {channel} (shown this once): {secret}"));
+            lines.push(format!("secret for {channel} (shown only once): {secret}"));
         }
         lines.push(format!(
             "{}{} new, {} changed, {} removed, {} unchanged",
@@ -404,10 +416,10 @@ fn hint_urls(done: &v1::ApplyResponse) {
         steps.any(|step| step.object == object && step.action() == v1::ConfigAction::Create)
     };
     if has_new("heartbeat") {
-        output::note("hint: ping URLs: vigilmon heartbeat show NAME");
+        output::note("hint: run `vigilmon heartbeat show NAME` to get a ping URL");
     }
     if has_new("status page") {
-        output::note("hint: URLs of status pages: vigilmon status-page list");
+        output::note("hint: run `vigilmon status-page list` to get the status page URLs");
     }
 }
 

@@ -11,7 +11,7 @@ use crate::output::{self, Format};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CoordinatorCommand {
-    /// All coordinators, and which of them leads
+    /// List coordinators and show which one is the leader
     List,
 }
 
@@ -44,7 +44,7 @@ fn role(one: &v1::Coordinator) -> String {
 
 fn row(one: &v1::Coordinator) -> [String; 5] {
     let (role, since) = match one.gone {
-        true => ("gone".to_owned(), one.last_seen),
+        true => ("offline".to_owned(), one.last_seen),
         false => (role(one), one.since),
     };
     [

@@ -13,15 +13,16 @@ use crate::output::Format;
 /// What is done with the demonstration's site.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DemoCommand {
-    /// Break the site, everywhere or for one region
+    /// Make the demo site fail, for all regions or for one
     Break {
-        /// Only the agents of this region find it broken
+        /// Break the site only for this region [default: all regions]
         #[arg(long, value_name = "REGION")]
         region: Option<String>,
     },
-    /// Mend the site
-    Mend {
-        /// Only for this region
+    /// Fix the demo site
+    #[command(visible_alias = "mend")]
+    Fix {
+        /// Fix the site only for this region [default: all regions]
         #[arg(long, value_name = "REGION")]
         region: Option<String>,
     },
@@ -39,7 +40,7 @@ pub(crate) async fn run(
             let region = named(region);
             client.demo().r#break(v1::BreakDemoRequest { region }).await
         }
-        DemoCommand::Mend { region } => {
+        DemoCommand::Fix { region } => {
             let region = named(region);
             client.demo().mend(v1::MendDemoRequest { region }).await
         }
@@ -49,15 +50,15 @@ pub(crate) async fn run(
         Err(status) if status.code() == Code::Unimplemented => {
             return Err(Failure::new(
                 exit::FAILED,
-                "this coordinator runs no demonstration".to_owned(),
-                "start one with `vigilmon up --demo`",
+                "this coordinator is not running the demo".to_owned(),
+                "start it with `vigilmon up --demo`",
             ));
         }
         Err(status) => return Err(status.into()),
     };
     let text = match (site.broken_everywhere, site.broken_regions.as_slice()) {
-        (true, _) => "the site is broken everywhere".to_owned(),
-        (false, []) => "the site is well".to_owned(),
+        (true, _) => "the site is broken for all regions".to_owned(),
+        (false, []) => "the site is healthy".to_owned(),
         (false, regions) => format!("the site is broken for {}", regions.join(", ")),
     };
     let value = json!({

@@ -67,7 +67,7 @@ async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) {
         Err(status) => return lines.push(Line::failed("connection", &Failure::from(status))),
     };
     let answered_at = format::now();
-    let text = format!("{}, over TLS, with a token of role admin", context.endpoint);
+    let text = format!("{} (TLS, admin token)", context.endpoint);
     lines.push(Line::new("connection", "ok", text, ""));
     lines.push(versions(&answer.version));
     if let Some(theirs) = format::time(answer.time.as_ref()) {
@@ -81,12 +81,12 @@ fn versions(theirs: &str) -> Line {
     if theirs == ours {
         return Line::new("version", "ok", ours, "");
     }
-    let text = format!("the coordinator is {theirs}, this command is {ours}");
+    let text = format!("the coordinator is version {theirs}, but the CLI is version {ours}");
     Line::new(
         "version",
         "warn",
         text,
-        "use the same version on both sides",
+        "use the same version for the CLI and the coordinator",
     )
 }
 
@@ -97,11 +97,15 @@ fn clocks(theirs: Time, asked_at: Time, answered_at: Time) -> Line {
         (_, true) => theirs.since(answered_at),
         _ => Duration::ZERO,
     };
-    let text = format!("{} apart from the coordinator's", format::lasting(apart));
+    let text = format!(
+        "differs from the coordinator's clock by {}",
+        format::lasting(apart)
+    );
     if apart <= CLOCK_SLACK {
         return Line::new("clock", "ok", text, "");
     }
-    let remedy = "set both clocks by NTP; agents correct theirs, people read the coordinator's";
+    let remedy = "synchronize both clocks with NTP; displayed times come from the coordinator, \
+                  and agents compensate for their own offset";
     Line::new("clock", "warn", text, remedy)
 }
 

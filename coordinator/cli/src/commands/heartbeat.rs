@@ -27,34 +27,40 @@ mod urls;
 /// What is done with heartbeats.
 #[derive(Debug, Subcommand)]
 pub(crate) enum HeartbeatCommand {
-    /// Expect pings of a job; prints the URL to ping
+    /// Add a heartbeat and print its ping URL
+    #[command(after_help = "Examples:\n  \
+        vigilmon heartbeat add sync-inventory --every 5m --grace 1m\n  \
+        vigilmon heartbeat add backup --cron '0 2 * * *' --tz Europe/Berlin")]
     Add(AddArgs),
-    /// All heartbeats, or those that stand so or have a label
+    /// List heartbeats
     List(ListArgs),
-    /// One heartbeat: what it expects, how it stands, its last pings
+    /// Show the schedule, status and recent pings of a heartbeat
     Show(ShowArgs),
-    /// Change a heartbeat; what is not given stays. A list replaces the former one; '' empties it
+    /// Edit a heartbeat
+    ///
+    /// Settings that you do not specify are unchanged. A list replaces the existing list, and an
+    /// empty string ('') clears it.
     Edit(EditArgs),
-    /// Suspend its alarms; pings are recorded all the same
+    /// Pause alerts for a heartbeat (pings are still recorded)
     Pause(Named),
-    /// Resume its alarms
+    /// Resume alerts for a paused heartbeat
     Resume(Named),
-    /// Remove it
+    /// Remove a heartbeat
     Remove(Named),
-    /// Give it another ping URL and print that
+    /// Replace the ping URL of a heartbeat and print the new URL
     Rotate(RotateArgs),
-    /// Its last pings, newest first
+    /// List the recent pings of a heartbeat, newest first
     Pings(Named),
-    /// What came with a ping, as it came
+    /// Print the request body of a ping
     Body(BodyArgs),
-    /// The project's key, for URLs that ping by name: /ping/s/KEY/SLUG
+    /// Print the project's ping key, used in /ping/s/KEY/SLUG URLs
     Key(KeyArgs),
 }
 
 /// Which heartbeats.
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
-    /// Only these: new, up, late, down, paused; several with commas
+    /// Filter by status (comma-separated): new, up, late, down, paused
     #[arg(
         long,
         value_name = "STATUS",
@@ -64,7 +70,7 @@ pub(crate) struct ListArgs {
         value_parser = ["new", "up", "late", "down", "paused"]
     )]
     status: Vec<String>,
-    /// Only those with this label; may be repeated, all must fit
+    /// Filter by label. Repeat to require several labels
     #[arg(long, value_name = "K=V")]
     label: Vec<String>,
 }
@@ -72,7 +78,7 @@ pub(crate) struct ListArgs {
 /// A heartbeat by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name or id
+    /// Heartbeat name or ID
     name: String,
 }
 
@@ -85,7 +91,7 @@ pub(crate) struct Named {
     mut_arg("tz", |arg| arg.requires("cron").conflicts_with("every"))
 )]
 pub(crate) struct AddArgs {
-    /// Its name
+    /// Name of the new heartbeat
     name: String,
     #[command(flatten)]
     flags: Flags<v1::HeartbeatSpec>,
@@ -98,9 +104,9 @@ pub(crate) struct AddArgs {
     mut_arg("tz", |arg| arg.conflicts_with("every"))
 )]
 pub(crate) struct EditArgs {
-    /// Its name or id
+    /// Heartbeat name or ID
     name: String,
-    /// A new name
+    /// New name for the heartbeat
     #[arg(long, value_name = "NAME")]
     rename: Option<String>,
     #[command(flatten)]
@@ -110,9 +116,9 @@ pub(crate) struct EditArgs {
 /// A heartbeat, or how to ping it.
 #[derive(Args, Debug)]
 pub(crate) struct ShowArgs {
-    /// Its name or id
+    /// Heartbeat name or ID
     name: String,
-    /// How a job pings it, ready to be copied: all snippets, or that of one TOOL alone
+    /// Print code snippets that ping the heartbeat, for all tools or only for TOOL
     #[arg(
         long,
         value_name = "TOOL",
@@ -121,7 +127,7 @@ pub(crate) struct ShowArgs {
         default_missing_value = ""
     )]
     snippets: Option<String>,
-    /// What is one word too many
+    /// Extra argument, accepted only to report a clearer error
     #[arg(hide = true)]
     more: Option<String>,
 }
@@ -129,9 +135,9 @@ pub(crate) struct ShowArgs {
 /// Another ping URL.
 #[derive(Args, Debug)]
 pub(crate) struct RotateArgs {
-    /// Its name or id
+    /// Heartbeat name or ID
     name: String,
-    /// How long the former URL still counts, at most 30d; 0s: no longer
+    /// How long the previous URL remains valid, at most 30d. Use 0s to invalidate it immediately
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "24h")]
     overlap: Duration,
 }
@@ -139,16 +145,16 @@ pub(crate) struct RotateArgs {
 /// A ping of a heartbeat.
 #[derive(Args, Debug)]
 pub(crate) struct BodyArgs {
-    /// Its name or id
+    /// Heartbeat name or ID
     name: String,
-    /// The ping's number, as `heartbeat pings` prints it
+    /// Ping number, as listed by `heartbeat pings`
     number: u64,
 }
 
 /// The key of the project.
 #[derive(Args, Debug)]
 pub(crate) struct KeyArgs {
-    /// Make another one; URLs with the former count no more
+    /// Generate a new key. URLs with the previous key stop working
     #[arg(long)]
     rotate: bool,
 }
@@ -234,11 +240,11 @@ async fn act(command: &HeartbeatCommand, client: &Client, format: Format) -> Res
 
 /// A word behind the name may be the tool of `--snippets`, or the rest of a name.
 fn too_many(args: &ShowArgs, more: &str) -> Failure {
-    let message = format!("`{more}` is one word too many");
+    let message = format!("unexpected argument `{more}`");
     let name = shell_word(&args.name);
     let hint = match &args.snippets {
-        Some(_) => format!("`vigilmon heartbeat show {name} --snippets={more}`"),
-        None => "a name with blanks stands in quotes".to_owned(),
+        Some(_) => format!("use `vigilmon heartbeat show {name} --snippets={more}`"),
+        None => "put quotes around a name that contains spaces".to_owned(),
     };
     Failure::usage(message, hint)
 }
@@ -265,8 +271,8 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     if format == Format::Table {
         let spec = made.spec.clone().unwrap_or_default();
         let armed = match spec.alarm_before_first_ping {
-            true => "silence alarms from now on",
-            false => "silence alarms from the first ping on",
+            true => "monitoring starts now",
+            false => "monitoring starts with the first ping",
         };
         let expected = show::expected(&spec);
         output::note(&format!("added {}: {expected}; {armed}", made.name));
@@ -275,7 +281,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
             .for_each(|line| output::note(line));
         let name = shell_word(&made.name);
         output::note(&format!(
-            "hint: `vigilmon heartbeat show {name} --snippets` says how a job pings it"
+            "hint: run `vigilmon heartbeat show {name} --snippets` for ping examples"
         ));
     }
     Ok(exit::DONE)
@@ -288,8 +294,8 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         paths.push("name".to_owned());
     }
     if paths.is_empty() {
-        let hint = "`vigilmon heartbeat edit --help` lists the flags";
-        return Err(Failure::usage("nothing to change is given", hint));
+        let hint = "run `vigilmon heartbeat edit --help` to list the flags";
+        return Err(Failure::usage("no changes specified", hint));
     }
     if !parsed.errors.is_empty() {
         // What the coordinator finds wrong with the others depends on what is stored.
@@ -389,7 +395,7 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
             output::data(format, &all.iter().map(show::json).collect::<Value>());
         }
         Format::Table => output::table(
-            ["NAME…", "STATE", "EXPECTED…", "LAST PING", "NEXT"],
+            ["NAME…", "STATUS", "SCHEDULE…", "LAST PING", "NEXT PING"],
             all.iter().map(|one| show::row(one, now)).collect(),
         ),
     }

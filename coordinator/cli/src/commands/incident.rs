@@ -18,27 +18,38 @@ mod why;
 /// What is done with incidents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum IncidentCommand {
-    /// Incidents, newest first
+    /// List incidents, newest first
+    #[command(after_help = "Examples:\n  \
+        vigilmon incident list --open\n  \
+        vigilmon incident list --monitor api -o json")]
     List(ListArgs),
-    /// One incident and all that happened to it
+    /// Show an incident and its timeline
     Show(Id),
-    /// Why it opened, changed and ended: every region's vote, and the rule
+    /// Explain an incident: show the votes and the rule behind each change
+    #[command(after_help = "Examples:\n  \
+        vigilmon incident why 36cc48ca")]
     Why(Id),
-    /// Take it: say that you are on it
+    /// Acknowledge an incident
+    #[command(after_help = "Examples:\n  \
+        vigilmon incident ack 36cc48ca\n  \
+        vigilmon incident ack 36cc48ca --note 'Rolling back the deployment'")]
     Ack(AckArgs),
-    /// Close it by hand
+    /// Resolve an incident manually
+    #[command(after_help = "Examples:\n  \
+        vigilmon incident resolve 36cc48ca\n  \
+        vigilmon incident resolve 36cc48ca --force")]
     Resolve(ResolveArgs),
-    /// Say something about it
+    /// Add a comment to an incident
     Comment(CommentArgs),
 }
 
 /// Which incidents.
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
-    /// Only those that have not ended
+    /// List only unresolved incidents
     #[arg(long)]
     open: bool,
-    /// Only of this monitor
+    /// List only incidents of this monitor (name or ID)
     #[arg(long, value_name = "MONITOR")]
     monitor: Option<String>,
 }
@@ -46,26 +57,32 @@ pub(crate) struct ListArgs {
 /// An incident by id.
 #[derive(Args, Debug)]
 pub(crate) struct Id {
-    /// Its id
+    /// Incident ID or unique ID prefix
     id: String,
 }
 
 /// Somebody takes it.
 #[derive(Args, Debug)]
 pub(crate) struct AckArgs {
-    /// Its id
+    /// Incident ID or unique ID prefix
     id: String,
-    /// What you say with it
-    #[arg(long, value_name = "TEXT", default_value = "")]
+    /// Note to record with the acknowledgment
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     note: String,
 }
 
 /// Somebody closes it.
 #[derive(Args, Debug)]
 pub(crate) struct ResolveArgs {
-    /// Its id
+    /// Incident ID or unique ID prefix
     id: String,
-    /// Although regions still see it down; none opens then until it was up once
+    /// Resolve the incident even if the monitor is still down. No new incident opens until the
+    /// monitor leaves the down state
     #[arg(long)]
     force: bool,
 }
@@ -73,9 +90,9 @@ pub(crate) struct ResolveArgs {
 /// Somebody says something.
 #[derive(Args, Debug)]
 pub(crate) struct CommentArgs {
-    /// Its id
+    /// Incident ID or unique ID prefix
     id: String,
-    /// What
+    /// Text of the comment
     text: String,
 }
 
@@ -235,49 +252,40 @@ fn show(incident: &v1::Incident) -> Vec<String> {
             scope(incident.scope),
             status(incident)
         ),
-        format!("  id        {}", incident.id),
-        format!("  severity  {}", format::severity(incident.severity)),
+        format::field("ID", &incident.id),
+        format::field("Severity", &format::severity(incident.severity)),
     ];
     let reason = format::reason_text(incident.reason.as_ref());
-    lines.extend(format::wrapped("  reason    ", &reason));
+    lines.extend(format::wrapped_field("Reason", &reason));
     lines.extend(incident.heartbeat.iter().flat_map(facts::lines));
     if !incident.named.is_empty() {
-        lines.extend(format::filled("regions", incident.named.clone(), ", "));
+        lines.extend(format::filled("Regions", incident.named.clone(), ", "));
     }
     if let Some(v1::incident::Subject::System(facts)) = &incident.subject
         && !facts.affected.is_empty()
     {
-        lines.extend(format::filled("affected", facts.affected.clone(), ", "));
+        lines.extend(format::filled("Affected", facts.affected.clone(), ", "));
     }
-    lines.push(format!(
-        "  started   {} UTC",
-        format::time_text(incident.start_time.as_ref())
-    ));
+    let utc = |at: Option<&prost_types::Timestamp>| format!("{} UTC", format::time_text(at));
+    lines.push(format::field("Started", &utc(incident.start_time.as_ref())));
     if let Some(since) = &incident.up_since {
-        lines.push(format!(
-            "  flapping  up since {} UTC",
-            format::time_text(Some(since))
-        ));
+        let text = format!("up since {}", utc(Some(since)));
+        lines.push(format::field("Flapping", &text));
     }
     if incident.end_time.is_some() {
-        lines.push(format!(
-            "  ended     {} UTC",
-            format::time_text(incident.end_time.as_ref())
-        ));
+        lines.push(format::field("Ended", &utc(incident.end_time.as_ref())));
         if let Some(lasted) = format::span(incident.duration.as_ref()) {
-            lines.push(format!("  lasted    {}", format::lasting(lasted)));
+            lines.push(format::field("Duration", &format::lasting(lasted)));
         }
         if let Some(up) = format::span(incident.up_duration.as_ref()) {
-            lines.push(format!(
-                "  flapping  up for {} in between",
-                format::lasting(up)
-            ));
+            let text = format!("up for {} during the incident", format::lasting(up));
+            lines.push(format::field("Flapping", &text));
         }
     }
     if let Some(resolution) = resolution(incident) {
-        lines.push(format!("  resolved  {resolution}"));
+        lines.push(format::field("Resolution", &resolution));
     }
-    lines.push("  what happened".to_owned());
+    lines.push("  Timeline".to_owned());
     for transition in &incident.transitions {
         let time = format::time_text(transition.time.as_ref());
         let mut what = kind(transition);

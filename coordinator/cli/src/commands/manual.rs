@@ -19,13 +19,15 @@ use crate::output::{self, Format};
 
 /// The command's name.
 const NAME: &str = "vigilmon";
+/// The footer of every page.
+const SOURCE: &str = concat!("vigilmon ", env!("CARGO_PKG_VERSION"));
 /// Behind the name of a command's page where a program has that name.
 const COMMAND: &str = "-command";
 
 /// For which shell.
 #[derive(Args, Debug)]
 pub(crate) struct CompletionArgs {
-    /// bash, zsh, fish, elvish or powershell
+    /// Shell: bash, zsh, fish, elvish or powershell
     #[arg(value_enum, hide_possible_values = true)]
     shell: Shell,
 }
@@ -33,7 +35,8 @@ pub(crate) struct CompletionArgs {
 /// Where to.
 #[derive(Args, Debug)]
 pub(crate) struct ManArgs {
-    /// The folder to write the pages into; it is made where it does not exist
+    /// Output directory, created if it does not exist
+    #[arg(value_name = "DIRECTORY")]
     folder: PathBuf,
 }
 
@@ -50,14 +53,14 @@ pub(crate) fn man(args: &ManArgs, format: Format) -> Result<u8, Failure> {
     let shown = args.folder.display();
     let written = fs::create_dir_all(&args.folder).and_then(|()| write(&args.folder));
     written.map_err(|error| {
-        let message = format!("cannot write into {shown}: {error}");
-        let hint = "name a folder that you may write to";
+        let message = format!("cannot write to {shown}: {error}");
+        let hint = "specify a writable directory";
         Failure::new(exit::FAILED, message, hint)
     })?;
     let value = serde_json::json!({ "folder": args.folder });
     Ok(super::done(
         format,
-        &format!("wrote the pages into {shown}"),
+        &format!("wrote man pages to {shown}"),
         &value,
     ))
 }
@@ -84,14 +87,13 @@ fn pages() -> io::Result<Vec<Page>> {
     for program in [Arguments::command()].into_iter().chain(daemons) {
         let mut program = program.disable_help_subcommand(true);
         program.build();
-        let source = format!("{NAME} {}", program.get_version().unwrap_or_default());
-        add(&program, &source, &taken, &mut pages)?;
+        add(&program, &taken, &mut pages)?;
     }
     Ok(pages)
 }
 
 /// Adds the pages of a command and of all below it.
-fn add(command: &Command, source: &str, taken: &[String], pages: &mut Vec<Page>) -> io::Result<()> {
+fn add(command: &Command, taken: &[String], pages: &mut Vec<Page>) -> io::Result<()> {
     let name = command.get_display_name().unwrap_or(command.get_name());
     let is_program = command.get_bin_name().is_none_or(|line| line == name);
     let clashes = |name: &str| taken.iter().any(|program| program == name);
@@ -104,7 +106,7 @@ fn add(command: &Command, source: &str, taken: &[String], pages: &mut Vec<Page>)
         page.name.push_str(COMMAND);
     }
     let shown = command.clone().display_name(&page.name);
-    Man::new(shown).source(source).render(&mut text)?;
+    Man::new(shown).source(SOURCE).render(&mut text)?;
     // Without blanks a long list of alternatives is one word, wider than a line.
     page.text = String::from_utf8_lossy(&text).replace(r"\fR|\fB", r"\fR | \fB");
     // The list of its own commands is made from the page's name.
@@ -121,7 +123,7 @@ fn add(command: &Command, source: &str, taken: &[String], pages: &mut Vec<Page>)
                 .text
                 .replace(&format!("{listed}(1)"), &format!("{meant}(1)"));
         }
-        add(below, source, taken, pages)?;
+        add(below, taken, pages)?;
     }
     if is_program {
         page.text.push_str(&see_also(&page.name, taken));
@@ -140,7 +142,7 @@ fn see_also(name: &str, programs: &[String]) -> String {
     if let Some(command) = command.and_then(|command| commands.find_subcommand(command)) {
         let page = roff(&format!("{name}{COMMAND}"));
         let line = roff(&format!("{NAME} {}", command.get_name()));
-        others.push(format!("{page}(1) on the command `{line}`"));
+        others.push(format!("{page}(1) for the command `{line}`"));
     }
     format!(".SH \"SEE ALSO\"\n{}\n", others.join(", "))
 }

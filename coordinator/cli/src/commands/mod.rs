@@ -31,58 +31,62 @@ mod up;
 mod uptime;
 mod watch;
 
+pub(crate) use up::daemons::version;
+
 /// What is to be done.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Up(Box<up::UpArgs>),
-    /// What is watched
+    /// Manage monitors
     #[command(subcommand)]
     Monitor(Box<monitor::MonitorCommand>),
-    /// Jobs that must ping
+    /// Manage heartbeats for cron jobs and workers
     #[command(subcommand)]
     Heartbeat(Box<heartbeat::HeartbeatCommand>),
-    /// What was or is down, and why
+    /// List, inspect, acknowledge and resolve incidents
     #[command(subcommand)]
     Incident(incident::IncidentCommand),
     Uptime(uptime::UptimeArgs),
-    /// Where messages go
+    /// Manage notification channels
     #[command(subcommand)]
     Channel(channel::ChannelCommand),
-    /// Which messages go where
+    /// Manage notification routing and escalation
     #[command(subcommand)]
     Route(route::RouteCommand),
-    /// Times in which messages wait: for now, or quiet hours
+    /// Manage silences and quiet hours
     #[command(subcommand)]
     Silence(silence::SilenceCommand),
-    /// Planned work, during which messages wait
+    /// Manage maintenance windows
     #[command(subcommand)]
     Maintenance(silence::MaintenanceCommand),
-    /// Pages that anybody may read
+    /// Manage public status pages
     #[command(subcommand)]
     StatusPage(Box<status_page::StatusPageCommand>),
-    /// Probe agents and their tokens
+    /// Manage probe agents and agent tokens
     #[command(subcommand)]
     Agent(agent::AgentCommand),
-    /// Regions that agents vote for
+    /// Manage regions
     #[command(subcommand)]
     Region(region::RegionCommand),
-    /// The coordinators that share the store
+    /// Inspect the coordinators that share a database
     #[command(subcommand)]
     Coordinator(coordinator::CoordinatorCommand),
-    /// Tokens of this command line and of other callers
+    /// Manage API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Who did what, newest first
+    /// Show the audit log, newest first
     Audit(audit::AuditArgs),
-    /// Print incidents and warnings, as they happen
+    /// Stream incidents and warnings as they occur
     Watch(watch::WatchArgs),
-    /// Write a backup of the state of a running coordinator
+    /// Back up the state of a running coordinator
     Backup(backup::BackupArgs),
-    /// Look for what is wrong or soon will be; exits 1 when something does not work
+    /// Diagnose the installation (requires the admin role)
+    ///
+    /// Exits with status 1 if a check fails.
     Doctor,
-    /// Print the completion script of a shell
+    /// Print a shell completion script
     Completion(manual::CompletionArgs),
-    /// Write manual pages
+    /// Generate man pages
     Man(manual::ManArgs),
     Apply(configuration::ApplyArgs),
     Diff(configuration::DiffArgs),
@@ -90,7 +94,7 @@ pub(crate) enum Command {
     /// Print the JSON Schema of configuration files
     Schema,
     SignIn(sign_in::SignInArgs),
-    /// Break and mend the site of `up --demo`
+    /// Break and fix the demo site of `up --demo`
     #[command(subcommand)]
     Demo(demo::DemoCommand),
 }
@@ -105,8 +109,11 @@ pub(crate) fn run(
         (Some(format), _) => format,
         (None, Command::Uptime(_)) => Format::default(),
         (None, _) => {
-            let hint = "take `-o json` or `-o yaml`";
-            return Err(Failure::usage("only `vigilmon uptime` prints CSV", hint));
+            let hint = "use `-o json` or `-o yaml`";
+            return Err(Failure::usage(
+                "only `vigilmon uptime` supports CSV output",
+                hint,
+            ));
         }
     };
     if let Command::Up(args) = command {
@@ -168,7 +175,7 @@ pub(crate) fn run(
 
 /// Why a name is not found that another kind of thing has.
 fn other_kind(name: &str, is: &str, command: &str) -> Failure {
-    let hint = format!("`vigilmon {command} show {}`", shell_word(name));
+    let hint = format!("run `vigilmon {command} show {}`", shell_word(name));
     Failure::new(exit::NOT_FOUND, format!("{name} is {is}"), hint)
 }
 

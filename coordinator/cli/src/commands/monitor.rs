@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use tonic::Code;
 use vigilmon_common::duration;
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
@@ -31,30 +32,53 @@ const RESULTS_MAX: i64 = 10_000;
 /// What is done with monitors.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MonitorCommand {
-    /// Watch something new
+    /// Add a monitor
+    #[command(after_help = "Examples:\n  \
+        vigilmon monitor add api --http https://api.example.com/health\n  \
+        vigilmon monitor add db --tcp db.example.com:5432 --every 30s\n  \
+        vigilmon monitor add shop --http https://shop.example.com/health \\\n    \
+        --json '$.status == \"ok\"' --degraded-latency 800ms")]
     Add(AddArgs),
-    /// All monitors, or those that stand so or have a label
+    /// List monitors
+    #[command(after_help = "Examples:\n  \
+        vigilmon monitor list\n  \
+        vigilmon monitor list --status down,degraded\n  \
+        vigilmon monitor list --label team=web -o json")]
     List(ListArgs),
-    /// One monitor: its rule, its state, each region's vote
+    /// Show the settings, status and regional votes of a monitor
     Show(Named),
-    /// Change a monitor; what is not given stays, an empty text such as --json '' empties a list
+    /// Edit a monitor
+    ///
+    /// Settings that you do not specify are unchanged. An empty string, as in --json '', clears a
+    /// list.
+    #[command(after_help = "Examples:\n  \
+        vigilmon monitor edit api --every 1m --timeout 5s\n  \
+        vigilmon monitor edit api --quorum all --failures 3\n  \
+        vigilmon monitor edit api --rename public-api")]
     Edit(EditArgs),
-    /// Suspend its checks
+    /// Pause the checks of a monitor
     Pause(Named),
-    /// Resume its checks
+    /// Resume the checks of a paused monitor
     Resume(Named),
-    /// Remove it
+    /// Remove a monitor
     Remove(Named),
-    /// Run a check now in every region and print what each saw
+    /// Run a check now in every region and print the results
+    ///
+    /// Exits with status 0 if a quorum of regions reports up or degraded, and with status 1 if the
+    /// target is down or there is no quorum.
+    #[command(after_help = "Examples:\n  \
+        vigilmon monitor check api\n  \
+        vigilmon monitor check https://api.example.com/health --contains ok\n  \
+        vigilmon monitor check --tcp db.example.com:5432")]
     Check(CheckArgs),
-    /// What its checks saw, newest first
+    /// List the check results of a monitor, newest first
     Results(ResultsArgs),
 }
 
 /// Which monitors.
 #[derive(Args, Debug, Default)]
 pub(crate) struct ListArgs {
-    /// Only these: up, degraded, down, unknown, paused; several with commas
+    /// Filter by status (comma-separated): up, degraded, down, unknown, paused
     #[arg(
         long,
         value_name = "STATUS",
@@ -64,7 +88,7 @@ pub(crate) struct ListArgs {
         value_parser = ["up", "degraded", "down", "unknown", "paused"]
     )]
     status: Vec<String>,
-    /// Only those with this label; may be repeated, all must fit
+    /// Filter by label. Repeat to require several labels
     #[arg(long, value_name = "K=V")]
     label: Vec<String>,
 }
@@ -72,7 +96,7 @@ pub(crate) struct ListArgs {
 /// A monitor by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name or id
+    /// Monitor name or ID
     name: String,
 }
 
@@ -84,9 +108,12 @@ fn kinds() -> ArgGroup {
 
 /// A new monitor.
 #[derive(Args, Debug)]
-#[command(group(kinds().required(true)))]
+#[command(
+    group(kinds().required(true)),
+    override_usage = "vigilmon monitor add [OPTIONS] <NAME> --<TYPE> <TARGET>"
+)]
 pub(crate) struct AddArgs {
-    /// Its name
+    /// Name of the new monitor
     name: String,
     #[command(flatten)]
     flags: Flags<v1::MonitorSpec>,
@@ -96,9 +123,9 @@ pub(crate) struct AddArgs {
 #[derive(Args, Debug)]
 #[command(group(kinds()))]
 pub(crate) struct EditArgs {
-    /// Its name or id
+    /// Monitor name or ID
     name: String,
-    /// A new name
+    /// New name for the monitor
     #[arg(long, value_name = "NAME")]
     rename: Option<String>,
     #[command(flatten)]
@@ -109,7 +136,7 @@ pub(crate) struct EditArgs {
 #[derive(Args, Debug)]
 #[command(group(kinds()))]
 pub(crate) struct CheckArgs {
-    /// A monitor's name or id, or a URL; without it a flag such as --tcp says what to check
+    /// Monitor name or ID, or a URL. Omit it if a flag such as --tcp specifies the target
     #[arg(required_unless_present = "kind")]
     target: Option<String>,
     #[command(flatten)]
@@ -119,18 +146,18 @@ pub(crate) struct CheckArgs {
 /// Which results.
 #[derive(Args, Debug)]
 pub(crate) struct ResultsArgs {
-    /// The monitor's name or id
+    /// Monitor name or ID
     name: String,
-    /// Only of this region
+    /// List only results from this region
     #[arg(long, value_name = "REGION")]
     region: Option<String>,
-    /// All that are not older than this; the last 50 when absent
+    /// List only results from this period, such as 1h
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     since: Option<std::time::Duration>,
-    /// At most this many
+    /// Maximum number of results [default: 50, or 10000 with --since]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=RESULTS_MAX))]
     limit: Option<u32>,
-    /// Go on where a former call ended, which printed this
+    /// Continue from the cursor that a previous call printed
     #[arg(
         long,
         value_name = "CURSOR",
@@ -234,7 +261,7 @@ fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1
     let mut parsed = flags.read(url.map(watching).unwrap_or_default(), EmptyText::Kept);
     let connect_to = flags.text("connect-to");
     if connect_to.is_some_and(|address| address.trim().is_empty()) {
-        let hint = "give an address like 192.0.2.10 or 192.0.2.10:8443, or leave it out";
+        let hint = "specify an address such as 192.0.2.10 or 192.0.2.10:8443, or omit the flag";
         let empty = Failure::usage("`--connect-to` is empty", hint);
         parsed.errors.note::<()>(Err(empty));
     }
@@ -312,8 +339,8 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         None if args.flags.is_about_a_kind() => {
             let kind = client.monitor(&args.name).await?.kind;
             of_kind(&kind).ok_or_else(|| {
-                let message = format!("this version does not know the kind `{kind}`");
-                Failure::new(exit::FAILED, message, "update the command `vigilmon`")
+                let message = format!("this version does not support the check type `{kind}`");
+                Failure::new(exit::FAILED, message, "upgrade the `vigilmon` CLI")
             })?
         }
         Some(_) | None => v1::MonitorSpec::default(),
@@ -324,8 +351,8 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         paths.push("name".to_owned());
     }
     if paths.is_empty() {
-        let hint = "`vigilmon monitor edit --help` lists the flags";
-        return Err(Failure::usage("nothing to change is given", hint));
+        let hint = "run `vigilmon monitor edit --help` to list the flags";
+        return Err(Failure::usage("no changes specified", hint));
     }
     let request = v1::UpdateMonitorRequest {
         project: client.project.clone(),
@@ -459,9 +486,9 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         Format::Table => check::print_results(all),
     }
     if part.is_cut() {
-        let (count, cursor) = (all.len(), &part.next);
+        let (results, cursor) = (counted(all.len(), "result"), &part.next);
         output::note(&format!(
-            "{count} results, and there are more: --limit N, or --cursor {cursor}"
+            "showing {results}; for more, use --limit N or --cursor {cursor}"
         ));
     }
     Ok(exit::DONE)

@@ -12,22 +12,22 @@ use crate::output::{self, Format};
 /// What is done with regions.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RegionCommand {
-    /// All regions and how many agents each has
+    /// List regions and their agent counts
     List,
-    /// Name a region before its first agent comes
+    /// Add a region before its first agent connects
     Add(AddArgs),
-    /// Change how people read its name
+    /// Set the display name of a region
     Set(SetArgs),
-    /// Forget a region that no monitor, agent or agent token names
+    /// Remove a region that no monitor, agent or agent token uses
     Remove(Id),
 }
 
 /// A new region.
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
-    /// Its id: small letters, digits and `-`, such as us-east
+    /// Region ID, such as us-east: lowercase letters, digits and hyphens
     name: String,
-    /// Its name in messages and on pages; made from the id when absent
+    /// Name shown in notifications and on web pages [default: derived from the ID]
     #[arg(
         long,
         value_name = "TEXT",
@@ -40,9 +40,9 @@ pub(crate) struct AddArgs {
 /// What changes.
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
-    /// Its id
+    /// Region ID
     name: String,
-    /// Its name in messages and on pages; empty: made from the id
+    /// Name shown in notifications and on web pages. Use '' to derive it from the ID
     #[arg(long, value_name = "TEXT")]
     display_name: String,
 }
@@ -50,7 +50,7 @@ pub(crate) struct SetArgs {
 /// A region by id.
 #[derive(Args, Debug)]
 pub(crate) struct Id {
-    /// Its id
+    /// Region ID
     name: String,
 }
 

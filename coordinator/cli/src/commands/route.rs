@@ -21,33 +21,45 @@ use show::{lines, row, sentence, to_json};
 /// What is done with routes.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RouteCommand {
-    /// A new route; a matcher that is absent matches all
+    /// Add a route
+    ///
+    /// A route applies when all of its matchers match. A route without matchers applies to all
+    /// global incidents.
+    #[command(after_help = "Examples:\n  \
+        vigilmon route add all --to team\n  \
+        vigilmon route add urgent --severity critical --to team \\\n    \
+        --then 5m=on-call --remind 30m")]
     Add(AddArgs),
-    /// All routes
+    /// List routes
     List,
-    /// One route
+    /// Show the details of a route
     Show(Named),
-    /// Change it; what is not given stays, '' empties
+    /// Edit a route
+    ///
+    /// Settings that you do not specify are unchanged. An empty string ('') clears a setting.
     Edit(EditArgs),
-    /// Remove it
+    /// Remove a route
     Remove(Named),
-    /// Who would hear of a monitor, and why; which routes pass it by, and why
+    /// Explain which channels are notified for a monitor, and why
     Explain(ExplainArgs),
-    /// Send a test to every channel that would hear of a monitor; exit 1 if one fails
+    /// Send a test notification to every channel of a monitor
+    ///
+    /// Tests every channel that would be notified, including those in escalation steps. Exits with
+    /// status 1 if any delivery fails.
     Test(ExplainArgs),
 }
 
 /// A route by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name or id
+    /// Route name or ID
     name: String,
 }
 
 /// Of what is to be explained who hears.
 #[derive(Args, Debug)]
 pub(crate) struct ExplainArgs {
-    /// The monitor's name or id
+    /// Name or ID of a monitor or heartbeat
     monitor: String,
 }
 
@@ -55,7 +67,7 @@ pub(crate) struct ExplainArgs {
 #[derive(Args, Debug)]
 #[command(mut_arg("to", |arg| arg.required(true)))]
 pub(crate) struct AddArgs {
-    /// Its name
+    /// Name of the new route
     name: String,
     #[command(flatten)]
     flags: Flags<v1::Route>,
@@ -64,9 +76,9 @@ pub(crate) struct AddArgs {
 /// A changed route.
 #[derive(Args, Debug)]
 pub(crate) struct EditArgs {
-    /// Its name or id
+    /// Route name or ID
     name: String,
-    /// A new name
+    /// New name for the route
     #[arg(long, value_name = "NAME")]
     rename: Option<String>,
     #[command(flatten)]
@@ -86,7 +98,7 @@ pub(crate) async fn run(
             let all = all(client).await?;
             match format {
                 Format::Table => output::table(
-                    ["NAME…", "MATCHES…", "TO…", "THEN…"],
+                    ["NAME…", "MATCHES…", "CHANNELS…", "ESCALATION…"],
                     all.iter().map(row).collect(),
                 ),
                 format => output::data(format, &all.iter().map(to_json).collect::<Value>()),
@@ -151,7 +163,8 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         paths.push("name".to_owned());
     }
     if paths.is_empty() {
-        return Err(Failure::usage("nothing to change", "name a flag"));
+        let hint = "run `vigilmon route edit --help` to list the flags";
+        return Err(Failure::usage("no changes specified", hint));
     }
     let request = v1::UpdateRouteRequest {
         project: client.project.clone(),
@@ -160,7 +173,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         update_mask: Some(prost_types::FieldMask { paths }),
     };
     let saved = client.routes().update_route(request).await?.into_inner();
-    let text = format!("changed {}: {}", saved.name, sentence(&saved));
+    let text = format!("saved {}: {}", saved.name, sentence(&saved));
     let code = done_with_warning(format, &text, to_json(&saved), saved.unheard.as_ref());
     matched::warn(&saved, client).await;
     Ok(code)

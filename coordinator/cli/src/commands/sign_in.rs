@@ -9,10 +9,10 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// Print a link that signs one browser in to the dashboard, once, within ten minutes
+/// Print a single-use dashboard sign-in link, valid for 10 minutes
 #[derive(Args, Debug)]
 pub(crate) struct SignInArgs {
-    /// Whoever follows the link may look, and change nothing
+    /// Create a link for a read-only session
     #[arg(long)]
     read_only: bool,
 }

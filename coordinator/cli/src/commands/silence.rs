@@ -20,76 +20,90 @@ mod show;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SilenceCommand {
-    /// Let messages wait, from now on or at set times; a matcher that is absent matches all
+    /// Add a silence that holds notifications, now or on a schedule
+    ///
+    /// A silence applies when all of its matchers match. A silence without matchers applies to all
+    /// monitors, heartbeats and channels.
+    #[command(after_help = "Examples:\n  \
+        vigilmon silence add --monitor api,shop --for 2h --reason deployment\n  \
+        vigilmon silence add --channel phone --severity warning,info \\\n    \
+        --at 22:00 --until 07:00 --every daily")]
     Add(Box<AddArgs>),
-    /// Silences and maintenance, each with its next three windows
+    /// List silences and maintenance windows with their next three occurrences
     List(ListArgs),
-    /// End it now; what is still down is told
+    /// End a silence and send notifications for anything that is still down
     Remove(Named),
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MaintenanceCommand {
-    /// Plan work during which messages wait; a matcher that is absent matches all
+    /// Schedule a maintenance window that holds notifications
+    ///
+    /// A maintenance window applies when all of its matchers match. A window without matchers
+    /// applies to all monitors, heartbeats and channels.
+    #[command(after_help = "Examples:\n  \
+        vigilmon maintenance add db-upgrade --label team=db --at 22:00 --for 1h\n  \
+        vigilmon maintenance add patch-day --monitor api --cron '30 2 * * sun' \\\n    \
+        --for 1h --tz Europe/Berlin")]
     Add {
-        /// Its name
+        /// Name of the new maintenance window
         name: String,
         #[command(flatten)]
         args: Box<AddArgs>,
     },
-    /// Planned work, each with its next three windows
+    /// List maintenance windows with their next three occurrences
     List(ListArgs),
-    /// End it now; what is still down is told
+    /// End a maintenance window and send notifications for anything that is still down
     Remove(Named),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
-    /// Monitors and heartbeats whose messages wait
+    /// Match these monitors and heartbeats (comma-separated) [default: all]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     monitor: Vec<String>,
-    /// A label that they must have; may be repeated
+    /// Match monitors and heartbeats with this label. Repeat to require several labels
     #[arg(long, value_name = "K=V")]
     label: Vec<String>,
-    /// Severities that wait: critical, warning, info
-    #[arg(long, value_name = "WORD", value_delimiter = ',', value_parser = |text: &str| text.trim().to_lowercase().parse::<Severity>())]
+    /// Match these severities (comma-separated): critical, warning, info [default: all]
+    #[arg(long, value_name = "SEVERITY", value_delimiter = ',', value_parser = |text: &str| text.trim().to_lowercase().parse::<Severity>())]
     severity: Vec<Severity>,
-    /// Channels that stay quiet
+    /// Hold notifications to these channels (comma-separated) [default: all]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     channel: Vec<String>,
-    /// When it starts: 22:00, or '2027-03-28 02:30' [default: now]
+    /// Start time, such as 22:00 or '2027-03-28 02:30' [default: now]
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
-    /// How --at repeats
+    /// Repeat daily or weekly at the time given by --at
     #[arg(long, value_name = "daily|weekly")]
     every: Option<String>,
-    /// When it starts, as a cron expression
+    /// Cron expression for recurring start times
     #[arg(long, value_name = "EXPR")]
     cron: Option<String>,
-    /// How long it holds, at most 30d
+    /// Duration, at most 30d
     #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse)]
     span: Option<Duration>,
-    /// When it ends, written as --at
+    /// End time, in the same format as --at
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// The time zone of these times [default: this machine's]
+    /// Time zone for --at, --until and --cron [default: the local time zone]
     #[arg(long, value_name = "ZONE")]
     tz: Option<String>,
-    /// Why, for those who miss a message
+    /// Reason, shown with the silence and with the notifications that it holds
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
-    /// Also those that are over
+    /// Include those that have ended
     #[arg(long)]
     all: bool,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name or id
+    /// Name or ID of the silence or maintenance window
     name: String,
 }
 
@@ -196,7 +210,7 @@ async fn add(
     }
     if made.matches_nothing {
         output::note(
-            "warning: no monitor or heartbeat matches it now; check --label and --severity",
+            "warning: no existing monitor or heartbeat matches; check --label and --severity",
         );
     }
     Ok(exit::DONE)
@@ -223,7 +237,7 @@ async fn list(
 fn print(all: &[v1::Silence], format: Format) -> u8 {
     let blocks: Vec<_> = all.iter().map(|one| show::lines(one, usize::MAX)).collect();
     match format {
-        Format::Table if all.is_empty() => output::note("there are none"),
+        Format::Table if all.is_empty() => output::note("none"),
         Format::Table => output::lines(&blocks.join(&String::new())),
         format => output::data(format, &all.iter().map(show::to_json).collect::<Value>()),
     }

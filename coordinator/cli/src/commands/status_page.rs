@@ -18,24 +18,30 @@ mod show;
 /// What is done with status pages.
 #[derive(Debug, Subcommand)]
 pub(crate) enum StatusPageCommand {
-    /// A new page that anybody may read; prints its URL
+    /// Add a public status page and print its URL
+    #[command(after_help = "Examples:\n  \
+        vigilmon status-page add acme --title Acme --monitors api,shop\n  \
+        vigilmon status-page add cloud --title 'Acme Cloud' \\\n    \
+        --monitors 'Core/api=Public API,Core/shop=Online shop'")]
     Add(AddArgs),
-    /// All pages
+    /// List status pages
     List,
-    /// One page: its URL, what it shows, how it looks, its posts
+    /// Show the URL, entries, appearance and posts of a status page
     Show(Named),
-    /// Change it; what is not given stays, '' empties
+    /// Edit a status page
+    ///
+    /// Settings that you do not specify are unchanged. An empty string ('') clears a setting.
     Edit(EditArgs),
-    /// Remove it with its posts
+    /// Remove a status page and its posts
     Remove(Named),
-    /// Tell its readers something, or take that back
+    /// Post a notice or an update on a status page, or remove a post
     Post(post::PostArgs),
 }
 
 /// A status page by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its name or id
+    /// Status page name or ID
     #[arg(value_name = "SLUG")]
     name: String,
 }
@@ -47,7 +53,7 @@ pub(crate) struct Named {
     mut_arg("monitors", |arg| arg.required(true))
 )]
 pub(crate) struct AddArgs {
-    /// Its name, which its URL ends with: 1 to 60 of a-z, 0-9 and -
+    /// Name of the new page, used in its URL: 1 to 60 lowercase letters, digits and hyphens
     #[arg(value_name = "SLUG")]
     name: String,
     #[command(flatten)]
@@ -57,10 +63,10 @@ pub(crate) struct AddArgs {
 /// A changed status page.
 #[derive(Args, Debug)]
 pub(crate) struct EditArgs {
-    /// Its name or id
+    /// Status page name or ID
     #[arg(value_name = "SLUG")]
     name: String,
-    /// A new name, which is also another URL
+    /// New name for the page. This changes its URL
     #[arg(long, value_name = "SLUG")]
     rename: Option<String>,
     #[command(flatten)]
@@ -130,7 +136,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let made = made.into_inner();
     done(format, &made.url, &show::to_json(&made));
     if format == Format::Table {
-        output::note(&format!("added {}: anybody may read it there", made.name));
+        output::note(&format!("added {}: the page is public", made.name));
     }
     Ok(exit::DONE)
 }
@@ -142,8 +148,8 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         paths.push("name".to_owned());
     }
     if paths.is_empty() {
-        let hint = "`vigilmon status-page edit --help` lists the flags";
-        return Err(Failure::usage("nothing to change is given", hint));
+        let hint = "run `vigilmon status-page edit --help` to list the flags";
+        return Err(Failure::usage("no changes specified", hint));
     }
     if !parsed.errors.is_empty() {
         // What the coordinator finds wrong with the others depends on what is stored.
@@ -152,7 +158,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         if let Some(rename) = &args.rename
             && let Err(error) = Slug::parse(rename)
         {
-            let message = format!("`{rename}` cannot be the name of a page");
+            let message = format!("`{rename}` is not a valid status page name");
             let refused = Failure::of_field("name", &message, &error.to_string());
             edited.errors.note::<()>(Err(refused));
         }
@@ -172,7 +178,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     let text = format!("saved {}: {}", saved.name, saved.url);
     done(format, &text, &show::to_json(&saved));
     if args.rename.is_some() {
-        output::note("warning: links, feeds and badges with its former name find nothing now");
+        output::note("warning: links, feeds and badges that use the previous name no longer work");
     }
     Ok(exit::DONE)
 }

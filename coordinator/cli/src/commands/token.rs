@@ -15,18 +15,22 @@ use crate::output::{self, Format};
 /// What is done with tokens of the API.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Make a token and print it, this once
+    /// Create an API token and print it (it is shown only once)
+    #[command(after_help = "Examples:\n  \
+        vigilmon token add --role editor --label ci\n  \
+        vigilmon token add --role viewer --label wallboard --ttl 90d")]
     Add(AddArgs),
-    /// All tokens, newest first
+    /// List API tokens, newest first
     List,
-    /// Revoke a token: what calls with it is refused at once
+    /// Revoke an API token immediately
     Revoke(Named),
 }
 
 /// A new token.
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
-    /// What it may do: admin everything, editor all but tokens and agents, viewer read
+    /// Role of the token: admin (full access), editor (manage monitoring and alerting, but not
+    /// tokens or agents) or viewer (read-only)
     #[arg(
         long,
         value_enum,
@@ -34,11 +38,16 @@ pub(crate) struct AddArgs {
         value_name = "admin|editor|viewer"
     )]
     role: Role,
-    /// How long it is good, such as 90d; until it is revoked when absent
+    /// Lifetime of the token, such as 90d [default: no expiry]
     #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
     ttl: Option<Duration>,
-    /// Its name: under it stands in the audit log what is done with it
-    #[arg(long, value_name = "NAME", default_value = "")]
+    /// Name of the token, which identifies it in the audit log
+    #[arg(
+        long,
+        value_name = "NAME",
+        default_value = "",
+        hide_default_value = true
+    )]
     label: String,
 }
 
@@ -53,7 +62,7 @@ enum Role {
 /// A token by id or name.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
-    /// Its id, or its name
+    /// Token name or ID
     name: String,
 }
 
@@ -74,7 +83,7 @@ pub(crate) async fn run(
                     output::data(format, &tokens.iter().map(to_json).collect::<Value>());
                 }
                 Format::Table => output::table(
-                    ["ID", "NAME…", "ROLE", "STATE", "UNTIL (UTC)"],
+                    ["ID", "NAME…", "ROLE", "STATE", "EXPIRES (UTC)"],
                     tokens.iter().map(row).collect(),
                 ),
             }
@@ -107,7 +116,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     value["token"] = json!(made.secret);
     done(format, &made.secret, &value);
     if format == Format::Table {
-        output::note("shown this once; give it to its user as VIGILMON_TOKEN");
+        output::note("the token is shown only once; to use it, set VIGILMON_TOKEN");
     }
     Ok(exit::DONE)
 }
@@ -135,7 +144,7 @@ fn row(token: &v1::Token) -> [String; 5] {
         token.id.clone(),
         token.label.clone(),
         role(token),
-        state(token).to_owned(),
+        format::token_state_text(state(token)),
         format::minute_text(until),
     ]
 }

@@ -43,7 +43,7 @@ fn lines(is: &str, unheard: &v1::Unheard) -> [String; 2] {
     };
     let (names, fail) = (shown.join(", "), if count == 1 { "fails" } else { "fail" });
     [
-        format!("warning: nobody {is} told when {names}{more} {fail}"),
+        format!("warning: no channel {is} notified when {names}{more} {fail}"),
         format!("hint: {}", unheard.remedy),
     ]
 }
@@ -72,8 +72,8 @@ mod tests {
             remedy: "add a route".to_owned(),
         };
         let said = |count| lines("is", &of(count))[0].clone();
-        assert_eq!(said(1), "warning: nobody is told when m1 fails");
-        assert_eq!(said(2), "warning: nobody is told when m1, m2 fail");
+        assert_eq!(said(1), "warning: no channel is notified when m1 fails");
+        assert_eq!(said(2), "warning: no channel is notified when m1, m2 fail");
         let long = said(5_000);
         assert!(long.ends_with("m9, m10 and 4990 more fail"), "{long}");
     }

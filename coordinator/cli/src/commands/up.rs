@@ -39,12 +39,16 @@ pub(super) mod daemons;
 mod demo;
 mod welcome;
 
-/// Run a coordinator and one agent for each region, all in this process
+/// Run a coordinator and one agent per region in a single process
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  \
+    vigilmon up\n  \
+    vigilmon up --demo\n  \
+    vigilmon up --data /var/lib/vigilmon -f vigilmon.yaml")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
     flags: Flags,
-    /// The regions; each gets an agent on this machine
+    /// Regions to run a local agent for (comma-separated)
     #[arg(
         long,
         value_name = "A,B,C",
@@ -53,7 +57,8 @@ pub(crate) struct UpArgs {
         default_value = "us-east,eu-west,ap-southeast"
     )]
     regions: Vec<String>,
-    /// Servers that are asked when a target is silent; if none answers, the agent is blind and does not vote
+    /// Reference targets to test when a target does not respond (comma-separated). If none of them
+    /// responds, the agent is blind and does not vote
     #[arg(
         long,
         env = "VIGILMON_REFERENCES",
@@ -61,10 +66,11 @@ pub(crate) struct UpArgs {
         value_delimiter = ','
     )]
     references: Vec<String>,
-    /// Add a small site and job, monitors on them, an inbox, and a page to break and mend the site
+    /// Run the demo: a sample site and job, their monitors, an inbox channel, and a page where you
+    /// can break and fix the site
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_DEMO")]
     demo: bool,
-    /// Configuration to apply at start: files or folders, as for apply
+    /// Configuration files or directories to apply at startup, as with `vigilmon apply`
     #[arg(
         short = 'f',
         long = "file",
@@ -93,8 +99,8 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     };
     if args.demo && !options.http.ip().is_loopback() {
         output::error(
-            "the demonstration's page needs no sign-in, so it is served on loopback only",
-            "leave --http on 127.0.0.1, or leave --demo out",
+            "--demo requires a loopback address because the demo page has no sign-in",
+            "use 127.0.0.1 for --http, or remove --demo",
         );
         return Ok(exit::USAGE);
     }
@@ -169,8 +175,7 @@ async fn serve(
             return Ok(Some(refused));
         }
         output::lines(&[
-            "Vigilmon stands by for another coordinator. Its agents start when it leads."
-                .to_owned(),
+            "Vigilmon is on standby. Its agents start when it becomes the leader.".to_owned(),
         ]);
     }
     let Some(app) = coordinator.once_leading(&stop).await? else {
@@ -257,7 +262,7 @@ async fn tokens(
     let kept: BTreeMap<String, String> = match fs::read_to_string(&path) {
         Ok(text) => toml::from_str(&text).with_context(|| {
             format!(
-                "{} is damaged; remove it to make new agent tokens",
+                "{} is corrupt; remove it to generate new agent tokens",
                 path.display()
             )
         })?,

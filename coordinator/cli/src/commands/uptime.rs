@@ -29,20 +29,24 @@ const FIELDS: [&str; 8] = [
     "outages",
 ];
 
-/// For how much of the time monitors and heartbeats were up
+/// Report the uptime of monitors and heartbeats
 ///
-/// Down is the time of global incidents. What was not observed is neither up nor down. Dates are UTC
-/// unless they name an offset, and begin at midnight.
+/// Downtime is the duration of global incidents. Time that was not observed counts as neither up
+/// nor down. Dates are in UTC unless they include an offset. A date without a time means midnight.
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  \
+    vigilmon uptime\n  \
+    vigilmon uptime api shop --since 7d\n  \
+    vigilmon uptime --since 2026-11-01 --until 2026-12-01 -o csv")]
 pub(crate) struct UptimeArgs {
-    /// Of these; all when absent
+    /// Monitors and heartbeats to report on [default: all]
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// From then on: a date, such as 2026-11-01 or '2026-11-01 08:00', or how long ago, such as 7d;
-    /// 30 days when absent
+    /// Start of the period: a date, such as 2026-11-01 or '2026-11-01 08:00', or a duration before
+    /// now, such as 7d [default: 30 days before --until]
     #[arg(long, value_name = "DATE", value_parser = moment)]
     since: Option<Moment>,
-    /// Up to then; now when absent
+    /// End of the period, in the same format as --since [default: now]
     #[arg(long, value_name = "DATE", value_parser = moment)]
     until: Option<Moment>,
 }
@@ -76,10 +80,14 @@ fn moment(text: &str) -> Result<Moment, String> {
     let at = at.map(|at| Moment::At(Time::from_millis(at.timestamp().as_millisecond())));
     at.ok_or_else(|| {
         let is_date = text.get(4..5) == Some("-") && text.len() >= "2026-11-01".len();
-        let cause = if is_date { "there is no such day or time; " } else { "" };
+        let cause = if is_date {
+            "this date or time does not exist; "
+        } else {
+            ""
+        };
         format!(
-            "{cause}write a date like 2026-11-01 or '2026-11-01 08:00', or how long ago in days, hours, \
-             minutes or seconds, like 30d"
+            "{cause}use a date such as 2026-11-01 or '2026-11-01 08:00', or a duration in days, \
+             hours, minutes or seconds, such as 30d"
         )
     })
 }
@@ -111,7 +119,7 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
             [
                 "NAME…",
                 "UPTIME",
-                "DOWN FOR",
+                "DOWNTIME",
                 "OUTAGES",
                 "OBSERVED",
                 "SINCE (UTC)",
@@ -157,12 +165,12 @@ fn row(uptime: &v1::Uptime) -> [String; 6] {
     ]
 }
 
-/// A share for people: `99.95 %`.
+/// A share for people: `99.95%`.
 fn percent(share: Option<f64>) -> String {
     match share {
         None => "-".to_owned(),
-        Some(share) if share >= 100.0 => "100 %".to_owned(),
-        Some(share) => format!("{share:.2} %"),
+        Some(share) if share >= 100.0 => "100%".to_owned(),
+        Some(share) => format!("{share:.2}%"),
     }
 }
 
@@ -173,7 +181,7 @@ pub(super) fn recent_json(recent: &[v1::RecentUptime]) -> Value {
     Value::Object(spans.collect::<Map<_, _>>())
 }
 
-/// The same for people: `24h 100 %, 7d 99.95 %`, with how much was observed where that is not all.
+/// The same for people: `24h 100%, 7d 99.95%`, with how much was observed where that is not all.
 pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
     if recent.is_empty() {
         return Vec::new();
@@ -188,7 +196,7 @@ pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
             (Some(_), _) => format!("{span} {uptime}"),
         }
     };
-    format::filled("uptime", recent.iter().map(said), ", ")
+    format::filled("Uptime", recent.iter().map(said), ", ")
 }
 
 #[cfg(test)]
@@ -213,7 +221,10 @@ mod tests {
             assert!(refused.contains("2026-11-01 08:00"), "{bad}: {refused}");
         }
         let refused = moment("2026-11-31").unwrap_err();
-        assert!(refused.starts_with("there is no such day"), "{refused}");
+        assert!(
+            refused.starts_with("this date or time does not exist"),
+            "{refused}"
+        );
     }
 
     #[test]
@@ -242,7 +253,7 @@ mod tests {
             recent("7d", Some(99.9), Some(12.5)),
             recent("30d", None, Some(0.0)),
         ];
-        let said = "  uptime    24h 100 %, 7d 99.90 % (12.50 % observed), 30d not observed";
+        let said = "  Uptime        24h 100%, 7d 99.90% (12.50% observed), 30d not observed";
         assert_eq!(recent_lines(&all), [said]);
         assert_eq!(
             recent_json(&all),

@@ -19,11 +19,14 @@ const CURSOR_HEADER: &str = "vigilmon-cursor";
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
-/// From where on.
+/// Arguments of `watch`.
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:\n  \
+    vigilmon watch\n  \
+    vigilmon watch --since-cursor oldest -o json")]
 pub(crate) struct WatchArgs {
-    /// Begin behind the event with this cursor, or with the `oldest` that is kept; from now on
-    /// when absent
+    /// Start after the event with this cursor. Use `oldest` to start with the oldest retained event
+    /// [default: new events only]
     #[arg(
         long,
         value_name = "CURSOR",
@@ -48,7 +51,7 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
                 if cursor != begun {
                     patience = PATIENCE_MIN;
                     output::note(&format!(
-                        "connection lost ({}); going on behind {cursor} once it is back",
+                        "connection lost ({}); reconnecting to resume after cursor {cursor}",
                         status.message()
                     ));
                 }
@@ -78,7 +81,7 @@ async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<
         }
         cursor.clone_from(&event.cursor);
     }
-    Err(Status::unavailable("the coordinator ended the call"))
+    Err(Status::unavailable("the coordinator closed the stream"))
 }
 
 /// Whether asking again would not help.

@@ -27,14 +27,14 @@ pub(super) fn document(root: &Node, problems: &mut Problems) {
         Value::Null => return,
         Value::Map(entries) => entries,
         Value::Scalar { .. } | Value::List(_) => {
-            let message = format!("a map is expected, with the keys {}", lists.join(", "));
+            let message = format!("expected a map with the keys {}", lists.join(", "));
             problems.add(root.place, message);
             return;
         }
     };
     for entry in entries.iter().filter(|entry| !entry.key.starts_with(APART)) {
         if !lists.contains(&entry.key.as_str()) {
-            let message = unknown("a configuration", &lists, &entry.key);
+            let message = unknown("top-level", &lists, &entry.key);
             problems.add(entry.place, message);
             continue;
         }
@@ -42,11 +42,11 @@ pub(super) fn document(root: &Node, problems: &mut Problems) {
             Value::Null | Value::List(_) => {}
             Value::Map(_) if entry.value.is_item() => {}
             Value::Map(_) => {
-                let message = "a list is expected; begin each item with `- name:`";
+                let message = "expected a list; start each item with `- name:`";
                 problems.add(entry.value.place, format!("{}: {message}", entry.key));
             }
             Value::Scalar { .. } => {
-                let message = format!("{}: a list is expected", entry.key);
+                let message = format!("{}: expected a list", entry.key);
                 problems.add(entry.value.place, message);
             }
         }
@@ -94,12 +94,15 @@ impl Checking<'_> {
         for entry in entries {
             let at = below(path, &entry.key);
             let Some(key) = table.key(&entry.key) else {
-                let message = unknown(table.what, &table.names(), &entry.key);
+                let message = unknown(table.noun(), &table.names(), &entry.key);
                 self.wrong(entry.place, &at, message);
                 continue;
             };
             if seen.contains(&key.name) {
-                let other = format!("is given twice, as {} too", key.name);
+                let other = format!(
+                    "duplicate key: `{}` is already specified under another name",
+                    key.name
+                );
                 self.wrong(entry.place, &at, other);
             }
             seen.push(key.name);
@@ -108,11 +111,7 @@ impl Checking<'_> {
         for key in table.keys.iter().filter(|key| key.required) {
             if !seen.contains(&key.name) {
                 let at = below(path, key.name);
-                self.wrong(
-                    node.place,
-                    &at,
-                    format!("is missing: {} needs it", table.what),
-                );
+                self.wrong(node.place, &at, format!("is required for {}", table.what));
             }
         }
         if let Some(rule) = &table.one_of {
@@ -131,12 +130,18 @@ impl Checking<'_> {
         let (what, noun) = (table.what, rule.noun);
         let given: Vec<&Entry> = entries
             .iter()
-            .filter(|entry| rule.keys.contains(&entry.key.as_str()))
+            .filter(|entry| {
+                table
+                    .key(&entry.key)
+                    .is_some_and(|key| rule.keys.contains(&key.name))
+            })
             .collect();
         if let [first, second, ..] = given[..] {
             let (key, at) = (&first.key, self.problems.at(first.place));
             let remedy = rule.remedy;
-            let message = format!("{what} has one {noun}, and `{key}` is given at {at}; {remedy}");
+            let message = format!(
+                "{what} can have only one {noun}, and `{key}` is already specified at {at}; {remedy}"
+            );
             self.wrong(second.place, &below(path, &second.key), message);
         }
         if given.is_empty() {
@@ -155,12 +160,12 @@ impl Checking<'_> {
         for (part, of) in rule.parts {
             let part = entries.iter().find(|entry| entry.key == *part);
             if let Some(part) = part.filter(|_| given.iter().all(|entry| entry.key != *of)) {
-                let message = format!("belongs to `{of}`; leave it out, or give `{of}`");
+                let message = format!("requires `{of}`; remove it or specify `{of}`");
                 self.wrong(part.place, &below(path, &part.key), message);
             } else if let Some(part) = part
                 && part.value.text().is_some_and(|text| text.trim().is_empty())
             {
-                let message = "is empty; give a value, or leave the key out";
+                let message = "is empty; specify a value or remove the key";
                 self.wrong(part.place, &below(path, &part.key), message);
             }
         }
@@ -181,11 +186,11 @@ impl Checking<'_> {
             (ValueType::Steps(_), Value::Map(_)) if node.is_item() => {
                 return self.map(node, &STEP, path);
             }
-            (_, Value::Null) if key.name == "accent" => {
-                Some("is empty: `#` begins a comment; write '#RRGGBB' in quotes".to_owned())
-            }
-            (_, Value::Null) if key.required => Some("is empty; give a value".to_owned()),
-            (_, Value::Null) => Some("is empty; give a value, or leave the key out".to_owned()),
+            (_, Value::Null) if key.name == "accent" => Some(
+                "is empty: `#` starts a comment in YAML; quote the value as '#RRGGBB'".to_owned(),
+            ),
+            (_, Value::Null) if key.required => Some("is empty; specify a value".to_owned()),
+            (_, Value::Null) => Some("is empty; specify a value or remove the key".to_owned()),
             (value, Value::List(items)) if value.is_pairs() || value.is_list() => {
                 let wrong = if value.is_pairs() { pair } else { single };
                 for item in items {
@@ -212,8 +217,8 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             ValueType::Count(_) => "a whole number",
             ValueType::Truth(_) => "true or false",
             ValueType::Steps(_) => "a list",
-            value if value.is_list() => "a text or a list of texts",
-            _ => "a text",
+            value if value.is_list() => "a string or a list of strings",
+            _ => "a string",
         };
         return Some(expected(wanted, node));
     };
@@ -237,7 +242,7 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
         // What is wrong with a secret is said without it.
         ValueType::Secret(_) | ValueType::Basic(_) => match text::value(text) {
             Err(InvalidValue::Empty) if *expanded => {
-                Some("the variable is empty; set it, or leave the key out".to_owned())
+                Some("the environment variable is empty; set it or remove the key".to_owned())
             }
             Err(error @ InvalidValue::Lines) => Some(error.to_string()),
             Ok(_) | Err(InvalidValue::Empty) => None,
@@ -249,7 +254,7 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
 /// What is wrong with a pair: a map of texts, or a text with its sign.
 fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let (sign, example) = match value {
-        ValueType::Labels(_) => ('=', "key: value, or key=value"),
+        ValueType::Labels(_) => ('=', "key: value or key=value"),
         _ => (':', "'Name: value'"),
     };
     match &node.value {
@@ -258,15 +263,15 @@ fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             _ => Some(format!(
                 "`{}`: {}",
                 cut(&entry.key),
-                expected("a text", &entry.value)
+                expected("a string", &entry.value)
             )),
         }),
         Value::Scalar { text, .. } if !text.contains(sign) => {
             // It may be a secret, so it is not repeated.
-            Some(format!("a text without `{sign}`; write {example}"))
+            Some(format!("the value has no `{sign}`; use {example}"))
         }
         Value::Scalar { .. } => None,
-        Value::Null | Value::List(_) => Some(expected("a map of texts", node)),
+        Value::Null | Value::List(_) => Some(expected("a map of strings", node)),
     }
 }
 
@@ -274,22 +279,25 @@ fn expected(wanted: &str, node: &Node) -> String {
     let given = match &node.value {
         Value::Null => "nothing".to_owned(),
         // In place of a map may stand what belongs into it, and that may be a secret.
-        Value::Scalar { .. } if wanted.starts_with("a map") => "a text".to_owned(),
+        Value::Scalar { .. } if wanted.starts_with("a map") => "a string".to_owned(),
         Value::Scalar { text, .. } => format!("`{}`", cut(text)),
         Value::List(_) => "a list".to_owned(),
         Value::Map(_) => "a map".to_owned(),
     };
-    format!("{wanted} is expected, not {given}")
+    format!("expected {wanted}, found {given}")
 }
 
-fn unknown(what: &str, names: &[&'static str], key: &str) -> String {
+fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
     let shown = cut(key);
     if let Some(known) = nearest(names, key) {
-        return format!("`{shown}` is no key of {what}; did you mean `{known}`?");
+        return format!("unknown {noun} key `{shown}`; did you mean `{known}`?");
     }
     match names {
-        [] => format!("`{shown}` is no key of {what}: it has none"),
-        _ => format!("`{shown}` is no key of {what}: {}", names.join(", ")),
+        [] => format!("unknown {noun} key `{shown}`; no keys are allowed here"),
+        _ => format!(
+            "unknown {noun} key `{shown}`; valid keys are {}",
+            names.join(", ")
+        ),
     }
 }
 

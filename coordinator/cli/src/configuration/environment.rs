@@ -24,11 +24,9 @@ pub(super) fn expand(
         let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
         let closed = from[2 + name.len()..].starts_with('}');
         if !closed || name.is_empty() || !name.chars().all(is_name) {
-            return Err(
-                "`${` begins the name of a variable; write $${ for a literal ${".to_owned(),
-            );
+            return Err("`${` starts an environment variable; use $${ for a literal ${".to_owned());
         }
-        let value = env(name).ok_or_else(|| format!("the variable {name} is not set"))?;
+        let value = env(name).ok_or_else(|| format!("environment variable {name} is not set"))?;
         expanded.push_str(&value);
         rest = &from[2 + name.len() + 1..];
     }

@@ -79,11 +79,11 @@ pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
         }
     }
     if found.paths.len() > FILES_MAX {
-        let message = format!("{} files are too many", found.paths.len());
+        let message = format!("too many files: {}", found.paths.len());
         return Err(Failure::new(
             exit::FAILED,
             message,
-            format!("keep them within {FILES_MAX}"),
+            format!("use at most {FILES_MAX} files"),
         ));
     }
     let mut left = BYTES_MAX;
@@ -95,10 +95,10 @@ pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
 }
 
 fn nothing_in(folder: &Path, passed_over: &[PathBuf]) -> Failure {
-    let message = format!("{} holds no *.yaml or *.yml", folder.display());
+    let message = format!("{} contains no *.yaml or *.yml files", folder.display());
     let hint = match passed_over {
-        [] => "name the folder or the files that hold the configuration".to_owned(),
-        [first, ..] => format!("rename {}, or name it with -f", first.display()),
+        [] => "specify the configuration files or their directory".to_owned(),
+        [first, ..] => format!("rename {}, or specify it with -f", first.display()),
     };
     Failure::new(exit::FAILED, message, hint)
 }
@@ -113,11 +113,11 @@ impl Found {
     /// Hidden files and folders are left out: version control, mounts and editors keep theirs there.
     fn walk(&mut self, folder: &Path, depth: usize) -> Result<(), Failure> {
         if depth > DEPTH_MAX {
-            let message = format!("{} lies too deep", folder.display());
+            let message = format!("{} is nested too deeply", folder.display());
             return Err(Failure::new(
                 exit::FAILED,
                 message,
-                format!("folders are looked into {DEPTH_MAX} levels deep"),
+                format!("nest directories at most {DEPTH_MAX} levels deep"),
             ));
         }
         let entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
@@ -190,11 +190,14 @@ fn read(path: &Path, left: &mut u64) -> Result<File, Failure> {
     }
     let length = bytes.len() as u64;
     if length > *left {
-        let message = format!("{name}: more than {} MiB in all", BYTES_MAX / 1024 / 1024);
+        let message = format!(
+            "{name}: the files exceed {} MiB in total",
+            BYTES_MAX / 1024 / 1024
+        );
         return Err(Failure::new(
             exit::FAILED,
             message,
-            "apply parts of the configuration one after the other",
+            "split the configuration and apply each part separately",
         ));
     }
     *left -= length;
@@ -212,8 +215,9 @@ pub(crate) fn refuse_existing(path: &Path) -> Result<(), Failure> {
     if !path.is_file() {
         return Ok(());
     }
-    let message = format!("{} exists and was not changed", path.display());
-    let hint = "name another file, or add --force to replace it with its comments and secrets";
+    let message = format!("{} already exists and was not changed", path.display());
+    let hint =
+        "specify another file, or use --force to overwrite it and lose its comments and secrets";
     Err(Failure::new(exit::FAILED, message, hint))
 }
 
@@ -234,7 +238,7 @@ pub(crate) fn write(path: &Path, text: &str, force: bool) -> Result<(), Failure>
     };
     written.map_err(|error| {
         let message = format!("cannot write {}: {error}", path.display());
-        let hint = "name a file in a folder that you may write to";
+        let hint = "specify a file in a writable directory";
         Failure::new(exit::FAILED, message, hint)
     })
 }

@@ -25,7 +25,7 @@ use crate::{logo, pem};
 pub(super) const KEEP: &str = "keep";
 
 /// Why a heartbeat cannot have the name of a monitor.
-const ONE_SPACE: &str = "monitors and heartbeats share their names: take another";
+const ONE_SPACE: &str = "monitors and heartbeats share one namespace, so choose another name";
 
 /// The messages, as they grow.
 #[derive(Default)]
@@ -101,10 +101,12 @@ impl Messages {
                 Some((other, first)) => {
                     let first = problems.at(*first);
                     let message = match list == *other {
-                        true => format!("{label}: is given twice; first at {first}"),
+                        true => format!("{label}: duplicate name; first defined at {first}"),
                         false => {
                             let other = other.trim_end_matches('s');
-                            format!("{label}: name: is that of a {other} at {first}; {ONE_SPACE}")
+                            format!(
+                                "{label}: name: already used by the {other} at {first}; {ONE_SPACE}"
+                            )
                         }
                     };
                     problems.add(given.place, message);
@@ -173,7 +175,7 @@ impl Messages {
     /// A picture that a file names or holds. Small files could name more than fits into memory.
     fn picture(&mut self, text: &str) -> Result<String, String> {
         if self.pictures > CONFIGURATION_MAX {
-            return Err("all pictures together are too large".to_owned());
+            return Err("the combined size of the logos is too large".to_owned());
         }
         let url = logo::read(text, &self.folder)?;
         self.pictures += url.len();

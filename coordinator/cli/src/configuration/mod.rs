@@ -65,8 +65,9 @@ pub(crate) fn read_to_apply(paths: &[PathBuf], prune: bool) -> Result<Read, Fail
     let mut read = read_texts(gathered.files, &environment);
     for path in &gathered.passed_over {
         let text = passed_over(path);
-        read.problems
-            .add_general(format!("{text}; --prune would remove what it names"));
+        read.problems.add_general(format!(
+            "{text}; --prune would remove the objects that it defines"
+        ));
     }
     read.refuse_silent();
     Ok(read)
@@ -78,24 +79,24 @@ fn environment(name: &str) -> Option<String> {
 
 fn passed_over(path: &Path) -> String {
     let path = path.display();
-    format!("{path} is not read: rename it to *.yaml, or name it with -f")
+    format!("{path} was skipped: rename it to *.yaml, or specify it with -f")
 }
 
 impl Read {
     fn refuse_blank(&mut self) {
         if self.is_blank && self.problems.is_empty() {
-            let message = "is empty; did the command fail that wrote it?";
+            let message = "the input is empty; check whether the command that generated it failed";
             self.problems.add_whole(0, message);
         }
     }
 
     fn refuse_silent(&mut self) {
         for file in &self.silent {
-            let message = "names nothing, and --prune removes what no file names; write `monitors: []` in it if that is meant";
+            let message = "defines no objects, so --prune could remove objects by mistake; add `monitors: []` to it if this is intended";
             self.problems.add_whole(*file, message);
         }
         if !self.names_watched && self.problems.is_empty() {
-            let message = "no file names a monitor or a heartbeat, and --prune removes what no file names; write `monitors: []` if that is meant";
+            let message = "no file defines a monitor or heartbeat, so --prune would remove all that have the label; add `monitors: []` if this is intended";
             self.problems.add_general(message.to_owned());
         }
     }

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use vigilmon_common::heartbeat::Spelling;
+use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_common::text::Lookalike;
 use vigilmon_proto::v1;
@@ -159,7 +160,7 @@ impl Problems {
             ) {
                 ("", _) => problem.message.clone(),
                 // A schedule is ready to be copied, which flags are not here.
-                (_, Some(spelling)) => format!("{}; write {}", problem.message, spelling.keys()),
+                (_, Some(spelling)) => format!("{}; use {}", problem.message, spelling.keys()),
                 (remedy, None) => format!("{}; {remedy}", problem.message),
             };
             // What stands for a stored secret has another word here.
@@ -221,7 +222,7 @@ impl Problems {
         if lines.len() > SHOWN_MAX {
             let more = lines.len() - SHOWN_MAX;
             lines.truncate(SHOWN_MAX);
-            lines.push(format!("{more} more problems are not shown"));
+            lines.push(format!("{} not shown", counted(more, "more problem")));
         }
         lines
     }
@@ -241,7 +242,7 @@ impl Problem {
         };
         let line = (first..=place.line).rev().find_map(is_template)?;
         Some(format!(
-            "; line {line} looks like a template that was not rendered: render it first"
+            "; line {line} looks like an unrendered template: render it first"
         ))
     }
 
@@ -268,7 +269,7 @@ impl Problem {
             found(place.line, from)?
         };
         let remedy = one.remedy();
-        Some(format!("; {line}:{column} is {one}: {remedy}"))
+        Some(format!("; found {one} at {line}:{column}: {remedy}"))
     }
 }
 
@@ -286,9 +287,15 @@ impl Object {
         let field = path.split_once("].").map_or("", |(_, field)| field);
         let below = |a: &str, b: &str| a == b || a.starts_with(&format!("{b}."));
         // A kind, or a schedule, that is misspelled is one that is missing.
-        let kind_missing = ["needs a kind", "needs a schedule"]
-            .iter()
-            .any(|missing| message.contains(missing));
+        let kind_missing = [
+            "needs a check type",
+            "needs a type",
+            "needs a schedule",
+            // From coordinators before 0.2.0.
+            "needs a kind",
+        ]
+        .iter()
+        .any(|missing| message.contains(missing));
         self.wrong
             .iter()
             .any(|wrong| below(field, wrong) || below(wrong, field) || kind_missing)
@@ -320,6 +327,7 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
                 entry.key == part
                     || format!("{}s", entry.key) == part
                     || entry.key == format!("{part}s")
+                    || (entry.key == "interval" && part == "every")
             })
         };
         match named(entries) {

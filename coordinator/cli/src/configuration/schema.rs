@@ -39,7 +39,7 @@ fn list(items: Value) -> Value {
     json!({ "type": ["array", "null"], "items": items })
 }
 
-fn table<M>(table: &Table<M>) -> Value {
+fn table<M: Default>(table: &Table<M>) -> Value {
     let mut properties = Map::new();
     for key in table.keys {
         for name in std::iter::once(key.name).chain(key.also) {
@@ -57,8 +57,9 @@ fn table<M>(table: &Table<M>) -> Value {
         schema["required"] = json!(required);
     }
     if let Some(rule) = &table.one_of {
-        let one = |key: &&str| json!({ "required": [key] });
-        schema["oneOf"] = rule.keys.iter().map(one).collect();
+        let keys = rule.keys.iter().filter_map(|name| table.key(name));
+        let names = keys.flat_map(|key| std::iter::once(key.name).chain(key.also));
+        schema["oneOf"] = names.map(|name| json!({ "required": [name] })).collect();
         let parts = rule.parts.iter();
         let parts: Map<_, _> = parts
             .map(|(key, of)| ((*key).to_owned(), json!([of])))
@@ -70,13 +71,16 @@ fn table<M>(table: &Table<M>) -> Value {
     schema
 }
 
-fn property<M>(key: &Key<M>) -> Value {
+fn property<M: Default>(key: &Key<M>) -> Value {
     let mut schema = value(&key.value);
-    schema["description"] = json!(key.help);
+    schema["description"] = match key.documented_default() {
+        Some(default) => json!(format!("{} (default: {default})", key.help)),
+        None => json!(key.help),
+    };
     schema
 }
 
-fn value<M>(value: &ValueType<M>) -> Value {
+fn value<M: Default>(value: &ValueType<M>) -> Value {
     // Where a text is wanted, a number or a truth without quotes is taken as its text.
     let text = || json!({ "type": ["string", "number", "boolean"] });
     let duration = || json!({ "type": "string", "pattern": DURATION });

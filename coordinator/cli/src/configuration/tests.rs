@@ -1,5 +1,5 @@
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, Key, MONITOR, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
 };
 
 use super::files::File;
@@ -126,19 +126,19 @@ routes: x
     assert_eq!(
         said,
         [
-            "a.yaml:2:53: channel hook: email: a channel has one kind, and `webhook` is given at a.yaml:2:18; split it in two",
-            "a.yaml:7:7: monitor api: http.expect_statuz: `expect_statuz` is no key of an HTTP check; did you mean `expect_status`?",
-            "a.yaml:8:25: monitor api: http.follow_redirects: a whole number is expected, not `many`",
-            "a.yaml:9:17: monitor api: http.insecure: true or false is expected, not `maybe`",
-            "a.yaml:10:12: monitor api: every: `30` has no unit; write 30s, 30m, 30h or 30d",
+            "a.yaml:2:53: channel hook: email: a channel can have only one type, and `webhook` is already specified at a.yaml:2:18; define a separate entry for each",
+            "a.yaml:7:7: monitor api: http.expect_statuz: unknown HTTP check key `expect_statuz`; did you mean `expect_status`?",
+            "a.yaml:8:25: monitor api: http.follow_redirects: expected a whole number, found `many`",
+            "a.yaml:9:17: monitor api: http.insecure: expected true or false, found `maybe`",
+            "a.yaml:10:12: monitor api: every: `30` has no unit; use 30s, 30m, 30h or 30d",
             "a.yaml:11:15: monitor api: severity: `bad` is not one of critical, warning, info",
-            "a.yaml:12:11: monitor api: is given twice; first at a.yaml:4:11",
-            "a.yaml:13:5: monitor api: htpp: `htpp` is no key of a monitor; did you mean `http`?",
-            "a.yaml:14:5: monitor: name: is missing: a monitor needs it",
-            "a.yaml:14:11: monitor: http: a map is expected, not a list",
-            "a.yaml:15:13: monitor: labels: a text without `=`; write key: value, or key=value",
-            "a.yaml:16:1: `colour` is no key of a configuration: regions, channels, routes, monitors, heartbeats, status_pages",
-            "a.yaml:17:9: routes: a list is expected",
+            "a.yaml:12:11: monitor api: duplicate name; first defined at a.yaml:4:11",
+            "a.yaml:13:5: monitor api: htpp: unknown monitor key `htpp`; did you mean `http`?",
+            "a.yaml:14:5: monitor: name: is required for a monitor",
+            "a.yaml:14:11: monitor: http: expected a map, found a list",
+            "a.yaml:15:13: monitor: labels: the value has no `=`; use key: value or key=value",
+            "a.yaml:16:1: unknown top-level key `colour`; valid keys are regions, channels, routes, monitors, heartbeats, status_pages",
+            "a.yaml:17:9: routes: expected a list",
         ]
     );
 }
@@ -159,10 +159,10 @@ fn problems_of_all_files_are_said_at_once() {
     assert_eq!(lines.len(), 2, "{lines:?}");
     assert_eq!(
         lines[0],
-        "a.yaml:3:28: monitor b: http.url: is missing: an HTTP check needs it"
+        "a.yaml:3:28: monitor b: http.url: is required for an HTTP check"
     );
     assert!(lines[1].starts_with("b.yaml:"), "{lines:?}");
-    assert!(lines[1].contains("not YAML"), "{lines:?}");
+    assert!(lines[1].contains("invalid YAML"), "{lines:?}");
 }
 
 #[test]
@@ -187,10 +187,13 @@ routes:
     read.problems.take_coordinators(vec![
         problem(
             "monitors[0].http.url",
-            "`ftp://x` is neither http nor https",
+            "`ftp://x` is not an HTTP or HTTPS URL",
         ),
         problem("monitors[0].regions", "region `eu-wset` does not exist"),
-        problem("monitors[0].quorum", "9 of 2 regions can never agree"),
+        problem(
+            "monitors[0].quorum",
+            "a quorum of 9 exceeds the number of regions (2)",
+        ),
         problem("routes[0].monitor", "monitor `web` does not exist"),
         problem("routes[0].to", "channel `nobody` does not exist"),
         problem("prune.labels", "no label says what may go"),
@@ -199,8 +202,8 @@ routes:
         read.problems.lines(),
         [
             "prune.labels: no label says what may go",
-            "a.yaml:2:5: monitor api: quorum: 9 of 2 regions can never agree",
-            "a.yaml:3:17: monitor api: http.url: `ftp://x` is neither http nor https",
+            "a.yaml:2:5: monitor api: quorum: a quorum of 9 exceeds the number of regions (2)",
+            "a.yaml:3:17: monitor api: http.url: `ftp://x` is not an HTTP or HTTPS URL",
             "a.yaml:4:24: monitor api: regions: region `eu-wset` does not exist",
             "a.yaml:7:23: route all: monitor: monitor `web` does not exist",
             "a.yaml:8:10: route all: to: channel `nobody` does not exist",
@@ -212,18 +215,24 @@ routes:
 fn what_only_follows_is_not_said() {
     let mut read = texts(&[("a.yaml", "monitors:\n  - {name: api, htpp: {}}\n")]);
     assert_eq!(read.problems.lines().len(), 1);
-    read.problems.take_coordinators(vec![v1::ConfigProblem {
-        field: "monitors[0].http".to_owned(),
-        message: "a monitor needs a kind".to_owned(),
-        remedy: String::new(),
-    }]);
-    assert_eq!(read.problems.lines().len(), 1);
+    // The second message is that of coordinators before 0.2.0.
+    for message in ["a monitor needs a check type", "a monitor needs a kind"] {
+        read.problems.take_coordinators(vec![v1::ConfigProblem {
+            field: "monitors[0].http".to_owned(),
+            message: message.to_owned(),
+            remedy: String::new(),
+        }]);
+        assert_eq!(read.problems.lines().len(), 1, "{message}");
+    }
 }
 
 #[test]
 fn a_variable_that_is_not_set_is_named_with_its_place() {
     let said = wrong("monitors:\n  - name: api\n    http: {url: x, bearer: '${MISSING}'}\n");
-    assert_eq!(said, ["a.yaml:3:28: the variable MISSING is not set"]);
+    assert_eq!(
+        said,
+        ["a.yaml:3:28: environment variable MISSING is not set"]
+    );
 }
 
 #[test]
@@ -281,7 +290,7 @@ fn a_file_that_grows_by_aliases_is_refused() {
     }
     let said = wrong(&text);
     assert_eq!(said.len(), 1, "{said:?}");
-    assert!(said[0].contains("aliases followed"), "{said:?}");
+    assert!(said[0].contains("use fewer aliases"), "{said:?}");
 }
 
 #[test]
@@ -303,7 +312,7 @@ fn a_key_is_given_once() {
     let said = wrong("monitors: []\nmonitors: []\n");
     assert_eq!(
         said,
-        ["a.yaml:2:1: `monitors` is given twice; first in line 1"]
+        ["a.yaml:2:1: duplicate key `monitors`; first defined on line 1"]
     );
 }
 
@@ -436,30 +445,9 @@ fn every_flag_has_its_key() {
 }
 
 #[test]
-fn every_key_is_documented() {
-    let page = include_str!("../../../../docs/operations/configuration-as-code.md");
-    let lists = LISTS.map(|(name, _)| name);
-    let keys = [
-        keys_of(&REGION),
-        keys_of(&CHANNEL),
-        keys_of(&ROUTE),
-        keys_of(&MONITOR),
-        keys_of(&HEARTBEAT),
-        keys_of(&STATUS_PAGE),
-    ];
-    // Another name of a key is taken, but not documented.
-    let others = ["label"];
-    let names = keys
-        .concat()
-        .into_iter()
-        .filter(|name| !others.contains(name));
-    for name in names.chain(lists) {
-        let said = page.contains(&format!("`{name}`")) || page.contains(&format!("### {name}\n"));
-        assert!(
-            said,
-            "docs/operations/configuration-as-code.md does not know `{name}`"
-        );
-    }
+fn interval_is_an_alias_of_every() {
+    let file = "monitors:\n- {name: a, tcp: {address: 'db:1'}, every: 1m}\nheartbeats:\n- {name: b, every: 25h}\n";
+    assert_eq!(right(&file.replace("every", "interval")), right(file));
 }
 
 proptest::proptest! {

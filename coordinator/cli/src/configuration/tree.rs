@@ -113,7 +113,7 @@ pub(super) fn parse(
                 };
                 builder
                     .problems
-                    .add_syntax(place, format!("not YAML: {}", error.info()));
+                    .add_syntax(place, format!("invalid YAML: {}", error.info()));
                 break;
             }
         };
@@ -168,13 +168,14 @@ impl Builder<'_> {
             }
             Event::Scalar(text, style, anchor, tag) => {
                 if tag.is_some() {
-                    self.problems.add(place, "a tag; leave it out");
+                    self.problems
+                        .add(place, "YAML tags are not supported; remove the tag");
                 }
                 self.scalar(&text, style, anchor, place)?;
             }
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
-                let node = node.ok_or("an alias of what holds it")?;
+                let node = node.ok_or("an alias cannot refer to a node that contains it")?;
                 let weight = node.weight;
                 self.attach(node, weight)?;
             }
@@ -232,10 +233,10 @@ impl Builder<'_> {
 
     fn open(&mut self, one: Open) -> Result<(), String> {
         if self.open.len() >= DEPTH_MAX {
-            return Err(format!("lies deeper than {DEPTH_MAX} levels"));
+            return Err(format!("is nested more than {DEPTH_MAX} levels deep"));
         }
         if let Some(Open::Map { key: None, .. }) = self.open.last() {
-            return Err("a key must be a text".to_owned());
+            return Err("a key must be a string".to_owned());
         }
         self.open.push(one);
         Ok(())
@@ -291,7 +292,7 @@ impl Builder<'_> {
         self.weight = self.weight.saturating_add(weight);
         if self.weight > NODES_MAX {
             return Err(format!(
-                "stands for more than {NODES_MAX} values, aliases followed; write less"
+                "expands to more than {NODES_MAX} values; use fewer aliases or split the file"
             ));
         }
         match self.open.last_mut() {
@@ -302,7 +303,7 @@ impl Builder<'_> {
                     place,
                     value: node,
                 }),
-                None => return Err("a key must be a text".to_owned()),
+                None => return Err("a key must be a string".to_owned()),
             },
             None => self.documents.push(node),
         }
@@ -326,15 +327,20 @@ impl Builder<'_> {
                         }
                     }
                     Value::Null | Value::Scalar { .. } => {
-                        self.problems
-                            .add(entry.place, "`<<` takes in a map; name one by its alias");
+                        self.problems.add(
+                            entry.place,
+                            "the merge key `<<` requires a map or an alias of a map",
+                        );
                     }
                 }
                 continue;
             }
             match lines.get(&entry.key) {
                 Some(line) => {
-                    let message = format!("`{}` is given twice; first in line {line}", entry.key);
+                    let message = format!(
+                        "duplicate key `{}`; first defined on line {line}",
+                        entry.key
+                    );
                     self.problems.add(entry.place, message);
                 }
                 None => {

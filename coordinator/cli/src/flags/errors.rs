@@ -85,7 +85,7 @@ mod tests {
         let mut errors = FlagErrors::default();
         assert_eq!(errors.note(Ok(1)), Some(1));
         assert!(errors.is_empty());
-        let label = Failure::usage("--label: `bad` has no `=`", "write key=value");
+        let label = Failure::usage("--label: `bad` has no `=`", "use key=value");
         assert_eq!(errors.note::<u8>(Err(label)), None);
         let refused = of_coordinator(&v1::ConfigProblem {
             field: "heartbeats[0].max_run".to_owned(),
@@ -103,7 +103,7 @@ mod tests {
             "--severity: `x` is none",
         ];
         assert_eq!(all.messages, said);
-        assert_eq!(all.remedies, ["write key=value", "", "use info"]);
+        assert_eq!(all.remedies, ["use key=value", "", "use info"]);
         assert_eq!(all.hint, "");
     }
 

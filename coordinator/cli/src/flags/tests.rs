@@ -70,11 +70,11 @@ fn a_flag_of_another_kind_is_said_with_everything_else_that_is_wrong() {
     let refused = parsed.errors.or(()).unwrap_err();
     let said = [
         "--label: `b` has no `=`",
-        "--method: a TCP check has no such option",
-        "--service: a TCP check has no such option",
+        "--method: not an option of a TCP check",
+        "--service: not an option of a TCP check",
     ];
     assert_eq!(refused.messages, said);
-    assert_eq!(refused.remedies[1], "leave it out; it goes with --http");
+    assert_eq!(refused.remedies[1], "remove it; it applies only to --http");
 }
 
 /// clap knows a flag once, whatever kinds have it.
@@ -144,7 +144,7 @@ fn a_status_page_takes_its_entries_with_commas_between() {
         said[0].starts_with("--logo: missing.png cannot be read: "),
         "{said:?}"
     );
-    assert_eq!(said[1..], ["--language: `it` is no language"]);
+    assert_eq!(said[1..], ["--language: `it` is not a valid language"]);
 }
 
 #[test]
@@ -247,4 +247,53 @@ fn texts_of_a_tcp_check_may_begin_with_a_hyphen() {
     assert_eq!(flags.text("send"), Some("-x"));
     assert_eq!(flags.text("expect"), Some("-ERR"));
     assert_eq!(flags.text("tcp"), Some("cache:6379"));
+}
+
+fn help_of<M: FromFlags>(command: &'static str) -> String {
+    let command = Command::new(command).term_width(usize::MAX);
+    Flags::<M>::augment_args(command).render_help().to_string()
+}
+
+#[test]
+fn help_groups_flags_by_check_type() {
+    let help = help_of::<v1::MonitorSpec>("add");
+    let heading_of = |flag: &str| {
+        let (before, _) = help.split_once(&format!("  {flag} <")).unwrap();
+        before
+            .lines()
+            .rfind(|line| line.starts_with("Options"))
+            .unwrap()
+    };
+    assert_eq!(heading_of("--every"), "Options:");
+    assert_eq!(heading_of("--max-latency"), "Options:");
+    assert_eq!(heading_of("--http"), "Options for HTTP checks:");
+    assert_eq!(heading_of("--expect-status"), "Options for HTTP checks:");
+    assert_eq!(heading_of("--rcode"), "Options for DNS checks:");
+    assert_eq!(
+        heading_of("--tls-ca"),
+        "Options for --http, --tcp, --tls and --grpc:"
+    );
+}
+
+#[test]
+fn help_shows_defaults_except_for_an_edit() {
+    let add = help_of::<v1::MonitorSpec>("add");
+    assert!(
+        add.contains("[default: 2xx]") && add.contains("[default: 30s]"),
+        "{add}"
+    );
+    let edit = help_of::<v1::MonitorSpec>("edit");
+    assert!(!edit.contains("[default:"), "{edit}");
+}
+
+#[test]
+fn interval_is_an_alias_of_every() {
+    let every = read::<v1::MonitorSpec>(&["--every", "1m"], EmptyText::Kept);
+    let interval = read::<v1::MonitorSpec>(&["--interval", "1m"], EmptyText::Kept);
+    assert_eq!(
+        (interval.message, interval.mask),
+        (every.message, every.mask)
+    );
+    let heartbeat = read::<v1::HeartbeatSpec>(&["--interval", "25h"], EmptyText::Kept);
+    assert_eq!(heartbeat.mask, ["spec.every"]);
 }

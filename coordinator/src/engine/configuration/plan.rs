@@ -173,7 +173,7 @@ impl Planner<'_> {
             let region = match Region::parse(&one.name) {
                 Ok(region) => region,
                 Err(error) => {
-                    let message = format!("`{}` cannot be a region", cut(&one.name));
+                    let message = format!("`{}` is not a valid region name", cut(&one.name));
                     self.problems
                         .add(format!("{at}.name"), message, error.to_string());
                     continue;
@@ -182,9 +182,10 @@ impl Planner<'_> {
             if one.display_name.chars().count() > DISPLAY_NAME_MAX
                 || one.display_name.chars().any(char::is_control)
             {
-                let remedy = format!("use at most {DISPLAY_NAME_MAX} characters in one line");
+                let remedy = format!("use at most {DISPLAY_NAME_MAX} characters on one line");
                 let field = format!("{at}.display_name");
-                self.problems.add(field, "cannot be shown", remedy);
+                self.problems
+                    .add(field, "is not a valid display name", remedy);
             }
             known.insert(region.clone());
             if !seen.insert(region.clone()) {
@@ -265,7 +266,7 @@ impl Planner<'_> {
                 self.problems.add_dangling(
                     format!("channels[{index}].fallback"),
                     format!("channel `{}` does not exist", cut(reference)),
-                    "name one that exists or is in the configuration",
+                    "specify an existing channel, or define it in the configuration",
                 );
             }
             if let Some(channel) = channels.all.get_mut(&id) {
@@ -340,7 +341,7 @@ impl Planner<'_> {
         match Name::parse(text) {
             Ok(name) => Some(name),
             Err(error) => {
-                let message = format!("`{}` cannot be a name", cut(text));
+                let message = format!("`{}` is not a valid name", cut(text));
                 self.problems
                     .add(format!("{at}.name"), message, error.to_string());
                 None
@@ -359,9 +360,9 @@ impl Planner<'_> {
     }
 
     fn twice(&mut self, at: &str, name: &str) {
-        let message = format!("`{name}` is given twice");
+        let message = format!("duplicate name `{name}`");
         self.problems
-            .add(format!("{at}.name"), message, "give each name once");
+            .add(format!("{at}.name"), message, "use each name only once");
     }
 
     fn new_id<I>(&self, make: impl FnOnce(Time, [u8; 10]) -> I) -> I {

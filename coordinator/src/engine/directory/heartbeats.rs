@@ -31,11 +31,11 @@ pub enum SlugRefusal {
     #[error("not found")]
     UnknownKey,
     /// No heartbeat has this slug.
-    #[error("no heartbeat has this slug")]
+    #[error("unknown heartbeat slug")]
     Unknown,
     /// Several have it, which only those can that were saved when this was not refused yet.
     #[error(
-        "several heartbeats have this slug; rename all but one, or ping them by their own URLs"
+        "several heartbeats have this slug; rename all but one, or use their individual ping URLs"
     )]
     Ambiguous,
 }

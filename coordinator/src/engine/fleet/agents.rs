@@ -36,7 +36,7 @@ impl Fleet {
         if revoked {
             return Err(CommandError::Refused {
                 message: "the agent's token was revoked".to_owned(),
-                hint: "make a new one with `vigilmon agent token add`".to_owned(),
+                hint: "create a new token with `vigilmon agent token add`".to_owned(),
             }
             .into());
         }
@@ -46,8 +46,8 @@ impl Fleet {
             .is_some_and(|f| f.record.revoked_at.is_some())
         {
             return Err(CommandError::Refused {
-                message: format!("the agent {} was revoked", arrival.name),
-                hint: "give it another name, or a new token".to_owned(),
+                message: format!("agent {} was revoked", arrival.name),
+                hint: "start it with a different name or a new token".to_owned(),
             }
             .into());
         }
@@ -227,7 +227,7 @@ pub(super) fn store(result: Result<(), Failure>) -> anyhow::Result<()> {
         Ok(()) => Ok(()),
         Err(Failure::Store(error)) => Err(error),
         Err(Failure::Refused(error)) => {
-            tracing::warn!(%error, "a step of the fleet was refused");
+            tracing::warn!(%error, "internal operation rejected");
             Ok(())
         }
     }

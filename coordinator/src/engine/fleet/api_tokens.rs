@@ -88,11 +88,11 @@ impl Fleet {
         if record.role == Role::Admin && record.is_good(now) && others.count() == 0 {
             return Err(CommandError::Refused {
                 message: format!(
-                    "token {} is the last good one of role admin: nobody could administer this \
-                     coordinator without it",
+                    "token {} is the last valid admin token and is required to administer this \
+                     coordinator",
                     shown(&record)
                 ),
-                hint: "make another first: `vigilmon token add --role admin`".to_owned(),
+                hint: "create another one first with `vigilmon token add --role admin`".to_owned(),
             }
             .into());
         }
@@ -157,8 +157,8 @@ fn find(
         ([], [only]) => Ok((*only).clone()),
         ([], []) => Err(not_found(Object::Token, reference)),
         _ => Err(CommandError::Refused {
-            message: format!("{} tokens are called `{reference}`", named.len()),
-            hint: "name it by its id (`vigilmon token list`)".to_owned(),
+            message: format!("{} tokens are named `{reference}`", named.len()),
+            hint: "specify the token by its ID (see `vigilmon token list`)".to_owned(),
         }),
     }
 }

@@ -115,12 +115,8 @@ impl Fleet {
         let users = self.directory.read().users_of_channel(channel.id);
         if !users.is_empty() {
             return Err(CommandError::Refused {
-                message: format!(
-                    "channel `{}` is named by {}",
-                    channel.name,
-                    users.join(", ")
-                ),
-                hint: "take it out there first".to_owned(),
+                message: format!("channel `{}` is used by {}", channel.name, users.join(", ")),
+                hint: "remove these references first".to_owned(),
             }
             .into());
         }
@@ -175,8 +171,8 @@ impl Fleet {
         let id = self.context.rows.next();
         let Some(row) = row_again(record, id, now) else {
             return Err(CommandError::Refused {
-                message: "what this message said is not kept".to_owned(),
-                hint: "see `vigilmon incident show` for what happened".to_owned(),
+                message: "the content of this notification is not stored".to_owned(),
+                hint: "run `vigilmon incident show` to see what happened".to_owned(),
             }
             .into());
         };

@@ -36,7 +36,8 @@ impl Fleet {
         if *by == Actor::slug_ping() && by_slug >= CREATED_BY_SLUG_MAX {
             return Err(CommandError::Refused {
                 message: format!(
-                    "pings by slug have made {CREATED_BY_SLUG_MAX} heartbeats already"
+                    "the limit of {CREATED_BY_SLUG_MAX} heartbeats created by slug pings has \
+                     been reached"
                 ),
                 hint: "remove some, or add this one with `vigilmon heartbeat add`".to_owned(),
             }

@@ -78,7 +78,7 @@ pub(crate) fn command<T: Send + 'static>(
                 }
             };
             if let Err(Err(error)) = reply.send(answer) {
-                tracing::debug!(%error, "a command failed whose caller does not wait");
+                tracing::debug!(%error, "command failed after its caller stopped waiting");
             }
             ended
         })

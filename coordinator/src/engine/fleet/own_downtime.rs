@@ -33,12 +33,13 @@ fn cause(known: &OwnDowntime) -> Option<Cause> {
     };
     let summary = match known.is_full {
         true => format!(
-            "pings may not get in: the HTTP server has had no connection free since {} UTC; {count} \
-             due since, which is no alarm",
+            "pings may be lost: the HTTP server has been at its connection limit since {} UTC; \
+             {count} due since then and triggered no alert",
             moment(from),
         ),
         false => format!(
-            "no ping could be heard from {} to {} UTC ({}); {count} due then, which is no alarm",
+            "the coordinator could not receive pings from {} to {} UTC ({}); {count} due in that \
+             period and triggered no alert",
             moment(from),
             moment(to),
             duration::format(seconds(to).since(seconds(from))),

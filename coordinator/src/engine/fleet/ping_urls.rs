@@ -100,10 +100,11 @@ fn refuse_third(former: &Heartbeat, now: Time) -> Result<(), CommandError> {
         None => Ok(()),
         Some(until) => Err(CommandError::Refused {
             message: format!(
-                "the URL before this one still counts until {}",
+                "the previous ping URL is still valid until {}",
                 until.to_rfc3339()
             ),
-            hint: "wait, or rotate with --overlap 0s, which ends both former ones at once"
+            hint: "wait until then, or rotate with --overlap 0s to invalidate both old URLs \
+                 immediately"
                 .to_owned(),
         }),
     }

@@ -7,6 +7,7 @@ use vigilmon_common::fleet::quarantine::{Effect, Failing, Seen, Sight};
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
 use super::{Failure, Fleet};
@@ -33,8 +34,8 @@ impl Fleet {
             match effect {
                 Effect::Quarantined(names) => {
                     let summary = format!(
-                        "{shown} is quarantined: {} monitors failed there that the other regions saw up",
-                        names.len()
+                        "{shown} is quarantined: {} failed there while up in the other regions",
+                        counted(names.len(), "monitor")
                     );
                     self.save_quarantine(cause(summary, names, now), vec![region.clone()], now)
                         .await?;
@@ -47,7 +48,7 @@ impl Fleet {
                         count => format!("; {count} monitors are unknown"),
                     };
                     let summary =
-                        format!("{shown} is blind: its references do not answer{unknown}");
+                        format!("{shown} is blind: its reference targets are unreachable{unknown}");
                     self.save_quarantine(cause(summary, names, now - lasted), Vec::new(), now)
                         .await?;
                 }

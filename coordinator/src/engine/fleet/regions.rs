@@ -121,12 +121,16 @@ impl Fleet {
         let tokens: Vec<String> = tokens.map(|t| t.id.to_string()).collect();
         let users = [
             (
-                "monitors",
+                "monitor",
                 monitors,
-                "take it out of them (`monitor edit --regions`)",
+                "remove the region from the monitors (`monitor edit --regions`)",
             ),
-            ("agents", agents, "revoke them (`agent revoke`)"),
-            ("agent tokens", tokens, "revoke them (`agent token revoke`)"),
+            ("agent", agents, "revoke the agents (`agent revoke`)"),
+            (
+                "agent token",
+                tokens,
+                "revoke the agent tokens (`agent token revoke`)",
+            ),
         ];
         let users: Vec<_> = users
             .iter()
@@ -141,7 +145,7 @@ impl Fleet {
             .collect();
         let hints: Vec<_> = users.iter().map(|(_, _, hint)| *hint).collect();
         Err(CommandError::Refused {
-            message: format!("region {region} is in use by the {}", named.join(", the ")),
+            message: format!("region {region} is in use by {}", named.join(" and by ")),
             hint: hints.join("; "),
         })
     }
@@ -155,5 +159,6 @@ fn some(what: &str, names: &[String]) -> String {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    format!("{what} {}{rest}", shown.join(", "))
+    let ending = if names.len() == 1 { "" } else { "s" };
+    format!("{what}{ending} {}{rest}", shown.join(", "))
 }

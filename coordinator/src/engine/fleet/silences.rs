@@ -38,8 +38,12 @@ impl Fleet {
         if all.len() >= SILENCES_MAX {
             let oldest = all.iter().position(|one| one.is_over(now)).ok_or_else(|| {
                 CommandError::Refused {
-                    message: format!("there are {SILENCES_MAX} silences that are not over"),
-                    hint: "remove some; one silence can name many monitors, or a label".to_owned(),
+                    message: format!(
+                        "the limit of {SILENCES_MAX} active or scheduled silences has been \
+                         reached"
+                    ),
+                    hint: "remove some; one silence can cover several monitors or a label"
+                        .to_owned(),
                 }
             })?;
             changes.push(Change::RemoveSilence(all.remove(oldest).id));

@@ -106,11 +106,7 @@ impl Fleet {
     ) -> Result<Post, Failure> {
         let text = status_page::text(text).map_err(|wrong| {
             let mut problems = Problems::none();
-            problems.add(
-                "text",
-                wrong,
-                "write what readers should know, in at most 4,000 characters",
-            );
+            problems.add("text", wrong, "enter a message of at most 4,000 characters");
             problems
         })?;
         let mut one = PublicPage::clone(&*self.find_status_page(reference)?);

@@ -13,6 +13,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
 use super::{Failure, Fleet};
@@ -49,9 +50,10 @@ impl Fleet {
         let (affected, down, unknown) = self.affected(region, since, now).await;
         let shown = self.directory.read().display_name(region);
         let count = self.monitored.get(region).copied().unwrap_or_default();
-        let mut summary = format!("{shown} has no agent; {count} monitors are watched from it");
+        let count = counted(count, "monitor");
+        let mut summary = format!("{shown} has no agent; {count} assigned to it");
         if down > 0 {
-            summary.push_str(&format!(", {down} seen down by other regions"));
+            summary.push_str(&format!(", {down} down in other regions"));
         }
         if unknown > 0 {
             summary.push_str(&format!(", {unknown} now unknown"));
@@ -123,7 +125,7 @@ impl Fleet {
         let silenced = configuration.silenced_without(channel).names;
         let cause = Cause {
             code: ReasonCode::ChannelFailing,
-            summary: format!("channel {name} fails: {error}"),
+            summary: format!("channel {name} is failing: {error}"),
             about: name,
             affected: silenced.iter().map(ToString::to_string).collect(),
             since: now,
@@ -210,7 +212,7 @@ impl Fleet {
             (&what, incidents.as_ref().and_then(|one| one.open.as_ref()))
         {
             return Err(CommandError::Refused {
-                message: format!("incident {id} is not over: {}", open.reason),
+                message: format!("incident {id} is still ongoing: {}", open.reason),
                 hint: "acknowledge it (`incident ack`), or add --force".to_owned(),
             }
             .into());

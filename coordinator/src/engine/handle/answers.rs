@@ -92,7 +92,9 @@ impl Handle {
         let spec = self.spec_of(target)?;
         if self.answers.lock().len() + spec.regions.len() > WAITING_MAX {
             return Err(CommandError::Refused {
-                message: format!("{WAITING_MAX} checks are being waited for already"),
+                message: format!(
+                    "the limit of {WAITING_MAX} pending on-demand checks has been reached"
+                ),
                 hint: "try again in a moment".to_owned(),
             });
         }
@@ -125,7 +127,7 @@ impl Handle {
                 for nonce in nonces {
                     let silent = Reason::new(
                         ReasonCode::AgentOverload,
-                        "the agent did not answer in time",
+                        "the agent did not respond in time",
                     );
                     answers.give(nonce, Err(silent));
                 }
@@ -190,7 +192,7 @@ impl Handle {
         self.answers.lock().remove(&nonce);
         Err(Reason::new(
             ReasonCode::RegionLost,
-            "the agent of this region went away",
+            "the agent in this region disconnected",
         ))
     }
 }

@@ -111,7 +111,7 @@ impl Handle {
     /// The notifier does not answer.
     pub async fn waiting_for(&self, channel: ChannelId) -> Result<Vec<Waiting>, CommandError> {
         let waiting = self.context.notifier.waiting(channel).await;
-        let busy = "its notifier does not answer".to_owned();
+        let busy = "the notifier is not responding".to_owned();
         waiting.ok_or(CommandError::Unavailable(busy))
     }
 

@@ -42,7 +42,7 @@ impl Owner {
             self.hand_over(out);
         }
         if count > 0 {
-            tracing::info!(pings = count, "pings from before the start applied again");
+            tracing::info!(pings = count, "stored pings replayed");
         }
         let now = self.context.clock.now();
         let mut out = PendingCommit::default();
@@ -103,13 +103,17 @@ impl Owner {
             match gap {
                 Gap::Downtime(downtime) => {
                     let (from, to) = (downtime.from.to_rfc3339(), downtime.to.to_rfc3339());
-                    tracing::warn!(from, to, "no ping could be heard");
+                    tracing::warn!(
+                        from,
+                        to,
+                        "coordinator downtime: pings could not be received"
+                    );
                     let input = || Input::Downtime(downtime);
                     self.put_to_all(&input, &mut untold).await?;
                 }
                 Gap::SetBack(by) => {
                     let elapsed_ms = by.as_millis();
-                    tracing::warn!(elapsed_ms, "the clock was set back");
+                    tracing::warn!(elapsed_ms, "system clock moved backward");
                     self.put_to_all(&|| Input::SetBack(by), &mut untold).await?;
                 }
             }

@@ -40,7 +40,7 @@ pub enum PingRefusal {
     #[error("not found")]
     Gone,
     /// More pings wait than may.
-    #[error("too many pings wait; try again in a moment")]
+    #[error("too many pings are queued; try again in a moment")]
     Overloaded,
     /// The engine stops, or its store fails.
     #[error("the coordinator is stopping; try again in a moment")]

@@ -68,7 +68,7 @@ async fn down_is_what_the_incident_lasted_and_a_restart_leaves_a_gap() {
     let uptime = world.uptime().await;
     assert_eq!(uptime.span.from, made);
     assert_eq!((uptime.observed, uptime.down), (secs(960), lasted));
-    assert_eq!(uptime.coverage().unwrap().to_string(), "100 %");
+    assert_eq!(uptime.coverage().unwrap().to_string(), "100%");
 
     world.observe(secs(60), &[down(), down(), down()]).await;
     let last_mark = world.scene.now() - STEP;
@@ -103,7 +103,7 @@ async fn what_is_paused_is_not_observed() {
     world.observe(secs(300), &[UP, UP, UP]).await;
     let uptime = world.uptime().await;
     assert_eq!(uptime.observed, secs(600) + STEP, "from the last mark on");
-    assert_eq!(uptime.uptime().unwrap().to_string(), "100 %");
+    assert_eq!(uptime.uptime().unwrap().to_string(), "100%");
     let lately = world.scene.engine.uptime_lately(&[world.monitor]);
     assert_eq!(lately[&world.monitor], [uptime; 4]);
     world.scene.stop().await;

@@ -10,6 +10,7 @@ use vigilmon_common::cluster::{Concern, Identity};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::plural::counted;
 use vigilmon_common::session::assignment::RejectWhy;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -26,8 +27,8 @@ const FREE_FAIL: u64 = 2;
 /// Most monitors that nobody hears of in findings of their own; the rest is counted.
 const UNHEARD_MAX: usize = 10;
 /// How an agent that is gone comes back. The unit has the same name in every package.
-const REVIVE: &str = "start its service where it runs (`systemctl restart vigilmon-agent`), and look \
-     at its log (`journalctl -u vigilmon-agent`)";
+const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
+     (`journalctl -u vigilmon-agent`)";
 /// Most findings of one kind.
 const FINDINGS_MAX: usize = 50;
 
@@ -93,8 +94,9 @@ fn links(directory: &Directory, public_url: &str) -> Option<Finding> {
         .channels()
         .values()
         .any(|it| it.kind.takes_digests());
-    let text = format!("links in messages lead to {public_url}, which no phone reaches");
-    let remedy = "set --public-url to the address by which people reach the coordinator";
+    let text =
+        format!("links in notifications point to {public_url}, which other devices cannot reach");
+    let remedy = "set --public-url to the URL at which users reach the coordinator";
     (is_loopback && reaches_people).then(|| finding("links", FindingLevel::Warn, text, remedy))
 }
 
@@ -119,22 +121,24 @@ fn regions(directory: &Directory) -> Vec<Finding> {
             ),
             None => (
                 format!("{region} has no agent"),
-                format!("start one: `vigilmon agent token add --region {region}`"),
+                format!(
+                    "run `vigilmon agent token add --region {region}` and start an agent with \
+                     the token"
+                ),
             ),
         };
-        let text = format!("{text}; {count} monitors are watched from it");
+        let count = counted(*count, "monitor");
+        let text = format!("{text}; {count} assigned to it");
         finding("regions", FindingLevel::Fail, text, &remedy)
     });
     let all = directory.regions();
     let without = all
         .keys()
         .filter(|region| directory.connected_agent(region).is_none());
+    let count = counted(all.len(), "region");
     let well = match without.count() {
-        0 => format!("{} regions, none lacks an agent", all.len()),
-        idle => format!(
-            "{} regions; no monitor needs the {idle} without an agent",
-            all.len()
-        ),
+        0 => format!("{count}, no missing agents"),
+        idle => format!("{count}, {idle} unused and without an agent"),
     };
     or_well("regions", empty.collect(), well)
 }
@@ -147,9 +151,10 @@ fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
     if good.is_empty() {
         let region = directory.regions().keys().next();
         let region = region.map_or("REGION", Region::as_str);
-        let text = "there is no agent yet: no monitor is checked".to_owned();
+        let text = "there are no agents, so no checks are running".to_owned();
         let remedy = format!(
-            "make a token with `vigilmon agent token add --region {region}` and start an agent with it"
+            "create a token with `vigilmon agent token add --region {region}` and start an agent \
+             with it"
         );
         return vec![finding("agents", FindingLevel::Warn, text, &remedy)];
     }
@@ -157,28 +162,32 @@ fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
     or_well(
         "agents",
         found,
-        format!("{} agents, all connected", good.len()),
+        format!("{}, none disconnected", counted(good.len(), "agent")),
     )
 }
 
 fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
     let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
-    let name = format!("{} of {}", agent.record.name, agent.record.region);
+    let name = format!("{} in {}", agent.record.name, agent.record.region);
     if agent.session.is_none() {
         let gone = Duration::from_secs(now.since(agent.since).as_secs());
         let gone = vigilmon_common::duration::format(gone);
-        let remedy = format!("{REVIVE}; if it is not to come back, `vigilmon agent revoke`");
-        return vec![warn(format!("{name} is gone for {gone}"), &remedy)];
+        let remedy = format!("{REVIVE}; if it is no longer needed, run `vigilmon agent revoke`");
+        return vec![warn(
+            format!("{name} has been disconnected for {gone}"),
+            &remedy,
+        )];
     }
     let faults = agent.health.iter().flat_map(|health| &health.faults);
     let finding = |fault: &Reason| match fault.code {
         ReasonCode::AgentBlind => warn(
             format!("{name}: {fault}"),
-            "check its network and its --references; silent targets raise no alarm meanwhile",
+            "check its network and its --references; until then, targets that do not respond to \
+             it are not reported as down",
         ),
         code => warn(
             format!("{name}: {code} {}", fault.text),
-            "look at its log; it abstains meanwhile",
+            "check its log; it abstains from voting until the fault clears",
         ),
     };
     let mut found: Vec<_> = faults.map(finding).collect();
@@ -188,16 +197,18 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
         .filter(|r| r.why == RejectWhy::AddressDenied);
     let denied = denied.count();
     if denied > 0 {
-        let text = format!("{name} may not reach the targets of {denied} monitors");
+        let denied = counted(denied, "monitor");
+        let text = format!("{name} cannot check {denied}: the address is not allowed");
         found.push(warn(
             text,
-            "allow their range where it runs (--allow-net CIDR)",
+            "allow the network on the agent with --allow-net CIDR",
         ));
     }
     let others = agent.rejected.len() - denied;
     if others > 0 {
-        let text = format!("{name} cannot check {others} monitors");
-        found.push(warn(text, "`vigilmon agent show` says which, and why"));
+        let others = counted(others, "monitor");
+        let text = format!("{name} cannot check {others}");
+        found.push(warn(text, "run `vigilmon agent show` for details"));
     }
     found
 }
@@ -205,20 +216,20 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
 fn channels(directory: &Directory) -> Vec<Finding> {
     let all = directory.channels();
     if all.is_empty() {
-        let remedy = "`vigilmon channel add`";
-        let text = "there is no channel: nobody is told of an incident".to_owned();
+        let remedy = "add one with `vigilmon channel add`";
+        let text = "there are no channels, so no notifications are sent".to_owned();
         return vec![finding("channels", FindingLevel::Warn, text, remedy)];
     }
     let off = all.values().filter_map(|channel| {
         let why = channel.disabled.as_ref()?;
-        let text = format!("{} is switched off: {why}", channel.name);
-        let remedy = "add it again with an address that its receiver takes";
+        let text = format!("{} is disabled: {why}", channel.name);
+        let remedy = "fix its destination in the dashboard or with `vigilmon apply`";
         Some(finding("channels", FindingLevel::Fail, text, remedy))
     });
     or_well(
         "channels",
         off.collect(),
-        format!("{} channels, none is switched off", all.len()),
+        format!("{}, none disabled", counted(all.len(), "channel")),
     )
 }
 
@@ -230,14 +241,14 @@ fn status_pages(directory: &Directory) -> Vec<Finding> {
     }
     let pages = all.values().map(|one| &one.page);
     let empty = pages.filter(|page| page.entries.is_empty()).map(|page| {
-        let text = format!("status page {} shows nothing any more", page.slug);
+        let text = format!("status page {} has no monitors left", page.slug);
         let remedy = format!(
-            "`vigilmon status-page edit {} --monitors NAME`, or remove it",
+            "run `vigilmon status-page edit {} --monitors NAME`, or remove the page",
             page.slug
         );
         finding("pages", FindingLevel::Warn, text, &remedy)
     });
-    let well = format!("{} status pages, none is empty", all.len());
+    let well = format!("{}, none empty", counted(all.len(), "status page"));
     or_well("pages", empty.collect(), well)
 }
 
@@ -251,18 +262,23 @@ fn alarms(configuration: &Configuration) -> Vec<Finding> {
     let warn = |text| finding("alarms", FindingLevel::Warn, text, "");
     let names = unheard.names.iter().take(UNHEARD_MAX);
     let mut found: Vec<_> = names
-        .map(|name| warn(format!("nobody is told when {name} fails")))
+        .map(|name| warn(format!("no channel is notified when {name} fails")))
         .collect();
     let more = unheard.names.len() - found.len();
     if more > 0 {
-        found.push(warn(format!("nobody is told when {more} others fail")));
+        let others = match more {
+            1 => "1 other fails".to_owned(),
+            more => format!("{more} others fail"),
+        };
+        found.push(warn(format!("no channel is notified when {others}")));
     }
     // The same helps all of them: it is said once, below the last.
     if let Some(last) = found.last_mut() {
         unheard.remedy.clone_into(&mut last.remedy);
     }
-    let count = configuration.monitors.len() + configuration.heartbeats.len();
-    let well = format!("{count} monitors and heartbeats, a channel hears of each");
+    let monitors = counted(configuration.monitors.len(), "monitor");
+    let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
+    let well = format!("{monitors} and {heartbeats}, none unrouted");
     or_well("alarms", found, well)
 }
 
@@ -276,7 +292,11 @@ async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>, Statu
     for (one, unreachable) in all.iter().zip(unreachable) {
         let Identity { name, address } = &one.member.identity;
         let unreachable = unreachable.map(|error| {
-            (format!("cannot be reached: {error:#}"), "if it runs, let its --grpc listen where the others reach it, and name that address with --advertise")
+            (
+                format!("cannot be reached: {error:#}"),
+                "if it is running, set --grpc to an address that the other coordinators can \
+                 reach, and set --advertise to that address",
+            )
         });
         let concerns = one.concerns(&leader.member).into_iter().map(concern);
         found.extend(
@@ -298,7 +318,7 @@ async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>, Statu
         count => or_well(
             "cluster",
             found,
-            format!("{count} coordinators, each can take over"),
+            format!("{count} coordinators, all ready for failover"),
         ),
     })
 }
@@ -309,18 +329,18 @@ fn concern(concern: Concern<'_>) -> (String, &'static str) {
         |span: Duration| vigilmon_common::duration::format(Duration::from_secs(span.as_secs()));
     match concern {
         Concern::Gone(span) => (
-            format!("is gone for {}", seconds(span)),
-            "start it, or look at its way to the database; after a day it is forgotten",
+            format!("has been offline for {}", seconds(span)),
+            "start it, or check its database connection; it is removed from the list after a day",
         ),
         Concern::Clock(span) => (
             format!(
-                "has a clock that is over {} off the database's",
+                "has a clock that differs from the database's by more than {}",
                 seconds(span)
             ),
-            "set both clocks by NTP",
+            "synchronize both clocks with NTP",
         ),
         Concern::TooOld => (
-            "does not know the stored format and never leads".to_owned(),
+            "does not support the data format and cannot become the leader".to_owned(),
             "upgrade it",
         ),
         Concern::Differs {
@@ -328,11 +348,16 @@ fn concern(concern: Concern<'_>) -> (String, &'static str) {
             own,
             leader,
         } => {
+            // The key is stored in the database and compared across versions.
+            let setting = match setting {
+                "mail relay" => "SMTP server",
+                other => other,
+            };
             let [own, leader] =
                 [own, leader].map(|value| if value.is_empty() { "none" } else { value });
             (
-                format!("differs in {setting}: {own}, the leader has {leader}"),
-                "give all coordinators the same: what differs changes at a take-over",
+                format!("has a different {setting} setting: {own} (leader: {leader})"),
+                "use the same value on all coordinators, or it will change on failover",
             )
         }
     }
@@ -343,12 +368,12 @@ fn mail(reached: Option<Result<(), String>>) -> Option<Finding> {
         Ok(()) => finding(
             "mail",
             FindingLevel::Ok,
-            "the mail relay answers".to_owned(),
+            "the SMTP server is reachable".to_owned(),
             "",
         ),
         Err(why) => {
-            let remedy = "look at the relay, or at the coordinator's SMTP settings";
-            let text = format!("the mail relay cannot be used: {why}");
+            let remedy = "check the SMTP server and the coordinator's SMTP settings";
+            let text = format!("the SMTP server cannot be used: {why}");
             finding("mail", FindingLevel::Fail, text, remedy)
         }
     })
@@ -367,10 +392,10 @@ fn store(size: u64, disk: Option<Disk>) -> Finding {
     };
     let remedy = match level {
         FindingLevel::Ok => "",
-        _ => "free the disk of the data folder: a full one stops the coordinator",
+        _ => "free up space for the data directory; a full disk stops the coordinator",
     };
     let free = megabytes(disk.free);
-    let text = format!("{size} stored, {free} free ({percent} % of the disk)");
+    let text = format!("{size} stored, {free} free ({percent}% of the disk)");
     finding("store", level, text, remedy)
 }
 
@@ -385,7 +410,7 @@ fn megabytes(bytes: u64) -> String {
 fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
     let found = open.iter().filter_map(|incident| match &incident.subject {
         Subject::System(facts) if incident.reason.code == ReasonCode::MonitorsUnjudged => {
-            let remedy = "`vigilmon monitor show NAME` says what each region lacks";
+            let remedy = "run `vigilmon monitor show NAME` to see the cause in each region";
             let text = facts.summary.clone();
             Some(finding("monitors", FindingLevel::Fail, text, remedy))
         }
@@ -394,7 +419,10 @@ fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
     or_well(
         "monitors",
         found.collect(),
-        format!("{count} monitors, none lacks a verdict for long"),
+        format!(
+            "{}, no persistent evaluation problems",
+            counted(count, "monitor")
+        ),
     )
 }
 
@@ -405,16 +433,16 @@ fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
             // Their regions and monitors are among the findings already.
             Subject::System(_) if is_found_elsewhere(incident.reason.code) => None,
             Subject::System(facts) => {
-                let remedy = format!("`vigilmon incident show {id}`");
+                let remedy = format!("run `vigilmon incident show {id}`");
                 let text = facts.summary.clone();
                 Some(finding("incidents", FindingLevel::Fail, text, &remedy))
             }
             Subject::Monitor(facts) => {
                 let lasts = now.since(incident.started_at);
                 (lasts > LONG).then(|| {
-                    let days = lasts.as_secs() / LONG.as_secs();
-                    let text = format!("{} is down for {days} days", facts.name);
-                    let remedy = "mend it, pause or remove its monitor";
+                    let days = counted(lasts.as_secs() / LONG.as_secs(), "day");
+                    let text = format!("{} has been down for {days}", facts.name);
+                    let remedy = "fix the target, or pause or remove the monitor";
                     finding("incidents", FindingLevel::Warn, text, remedy)
                 })
             }
@@ -423,7 +451,7 @@ fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
     or_well(
         "incidents",
         found.collect(),
-        format!("{} open, none for long", open.len()),
+        format!("{} open, none long-running", open.len()),
     )
 }
 
@@ -462,6 +490,6 @@ mod tests {
                 total: 100_000_000_000,
             }),
         );
-        assert_eq!(said.text, "5 MB stored, 9000 MB free (9 % of the disk)");
+        assert_eq!(said.text, "5 MB stored, 9000 MB free (9% of the disk)");
     }
 }

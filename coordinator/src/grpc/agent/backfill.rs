@@ -53,20 +53,22 @@ async fn fill(
     loop {
         let message = tokio::select! {
             message = inbound.message() => message?,
-            () = stop.cancelled() => return Err(Status::unavailable("the coordinator stops")),
+            () = stop.cancelled() => return Err(Status::unavailable("the coordinator is stopping")),
         };
         let Some(message) = message else {
             return Ok(());
         };
         let Some(Message::Results(batch)) = message.message else {
-            return Err(Status::invalid_argument("results follow `open`"));
+            return Err(Status::invalid_argument(
+                "every message after `open` must be `results`",
+            ));
         };
         if !service.engine.is_live(judge.agent, session) {
             return Err(over());
         }
         let came = batch.first_seq;
         if came != next_seq {
-            let text = format!("number {came} came, {next_seq} was next");
+            let text = format!("expected sequence number {next_seq}, received {came}");
             return Err(Status::invalid_argument(text));
         }
         let ack = store(service, &token.region, &judge, batch).await?;
@@ -117,5 +119,5 @@ async fn store(
 }
 
 fn over() -> Status {
-    Status::failed_precondition("the session that this backfill belongs to is over")
+    Status::failed_precondition("the session for this backfill has ended")
 }

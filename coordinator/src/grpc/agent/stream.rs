@@ -238,7 +238,7 @@ impl Session {
             Event::Engine(Some(said)) => self.said(said),
             Event::Engine(None) => {
                 return Err(Status::aborted(
-                    "a newer session took over, or this one was too slow",
+                    "this session was replaced by a newer one, or was too slow",
                 ));
             }
             Event::Stored(stored) => self.durable(stored)?,
@@ -309,7 +309,7 @@ impl Session {
                 Effect::Health(health) => engine.agent_said(self.agent, Some(health), None),
                 Effect::Gap(gap) => tracing::warn!(
                     agent = %self.agent, monitor = %gap.monitor, reason = gap.why.as_str(),
-                    from = %gap.from, to = %gap.to, count = gap.count, "slots without result"
+                    from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
                 ),
                 Effect::Answer { nonce, answer } => engine.answer(nonce, answer.map(|r| *r)),
                 Effect::WantSnapshot => {
@@ -318,10 +318,10 @@ impl Session {
                     self.snapshot = Some(fetch.boxed());
                 }
                 Effect::ClockOff(Some(by_millis)) => {
-                    tracing::warn!(agent = %self.agent, by_millis, "the agent's clock is off");
+                    tracing::warn!(agent = %self.agent, by_millis, "agent clock is skewed");
                 }
                 Effect::ClockOff(None) => {
-                    tracing::info!(agent = %self.agent, "the agent's clock is right again");
+                    tracing::info!(agent = %self.agent, "agent clock is back in sync");
                 }
                 Effect::Close(why) => return closed(why),
             }
@@ -351,8 +351,10 @@ async fn send(out: &Outbound, message: &CoordinatorMessage) -> Result<(), Status
     let sent = tokio::time::timeout(WRITE_WAIT, out.send(Ok(wire))).await;
     match sent {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(_)) => Err(Status::cancelled("the agent has gone")),
-        Err(_) => Err(Status::deadline_exceeded("the agent does not read")),
+        Ok(Err(_)) => Err(Status::cancelled("the agent disconnected")),
+        Err(_) => Err(Status::deadline_exceeded(
+            "the agent is not reading from the stream",
+        )),
     }
 }
 

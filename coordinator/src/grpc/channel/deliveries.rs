@@ -139,7 +139,7 @@ impl Api {
             },
             None => First {
                 delivered: false,
-                detail: "no answer yet".to_owned(),
+                detail: "no response yet".to_owned(),
             },
         })
     }
@@ -182,8 +182,11 @@ impl Api {
         if body.is_some_and(|body| kind.opens_alert(&body)) && !record.incident.is_some_and(is_open)
         {
             return Err(error::status(CommandError::Refused {
-                message: "its incident is over: it would open an alert that never ends".to_owned(),
-                hint: "`vigilmon channel test` opens one and resolves it".to_owned(),
+                message:
+                    "the incident is resolved, so resending would open an alert that is never \
+                     closed"
+                        .to_owned(),
+                hint: "run `vigilmon channel test` to open and resolve a test alert".to_owned(),
             }));
         }
         Ok(())
@@ -198,15 +201,12 @@ impl Api {
             return Ok(());
         };
         let next = match found.in_flight {
-            true => "it is being tried right now".to_owned(),
-            false => format!(
-                "its next attempt is due at {}",
-                found.row.next_at.to_rfc3339()
-            ),
+            true => "an attempt is in progress".to_owned(),
+            false => format!("the next attempt is at {}", found.row.next_at.to_rfc3339()),
         };
         Err(error::status(CommandError::Refused {
-            message: format!("delivery `{wanted}` is not settled: {next}"),
-            hint: "it is tried for 24 hours by itself".to_owned(),
+            message: format!("delivery `{wanted}` is still pending: {next}"),
+            hint: "it is retried automatically for 24 hours".to_owned(),
         }))
     }
 

@@ -151,7 +151,7 @@ impl ChangeList {
                     .iter()
                     .map(|it| format!("{}: {}", it.name, it.value)),
             );
-            settings.extend((!hook.template.is_empty()).then(|| "a template".to_owned()));
+            settings.extend((!hook.template.is_empty()).then(|| "custom template".to_owned()));
         }
         settings.sort();
         vec![

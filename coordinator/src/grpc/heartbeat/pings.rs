@@ -25,7 +25,8 @@ impl Api {
         let present = heartbeat.tokens.iter().find(|token| token.until.is_none());
         let sealed = present.map_or(&[][..], |token| &token.sealed);
         let token = self.key.unseal_text(sealed).map_err(|cause| {
-            let hint = "pings count all the same; `vigilmon heartbeat rotate` gives it another URL";
+            let hint =
+                "pings are still accepted; run `vigilmon heartbeat rotate` to create a new URL";
             unreadable("the ping URL", cause, hint)
         })?;
         let former = heartbeat
@@ -59,9 +60,9 @@ impl Api {
 
     pub(super) fn shown_key(&self, key: &PingKeyRecord) -> Result<v1::PingKey, Status> {
         let text = self.key.unseal_text(&key.sealed).map_err(|cause| {
-            let hint = "pings by name count all the same; `vigilmon heartbeat key --rotate` makes \
-                        another key, and URLs with the former count no more";
-            unreadable("the project's key in ping URLs by name", cause, hint)
+            let hint = "slug pings are still accepted; run `vigilmon heartbeat key --rotate` to create \
+                 a new key, which invalidates URLs that use the old key";
+            unreadable("the project's ping key", cause, hint)
         })?;
         Ok(self.key_to_wire(&text))
     }

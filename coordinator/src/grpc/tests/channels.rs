@@ -268,7 +268,9 @@ async fn a_route_with_steps_says_who_hears_later_and_why_others_pass() {
     let refused = routes.create_route(twice).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(
-        refused.message().contains("`mail` was told before"),
+        refused
+            .message()
+            .contains("`mail` is already notified before"),
         "{refused}"
     );
     let timeless = v1::RouteStep {

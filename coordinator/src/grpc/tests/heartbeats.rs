@@ -367,7 +367,7 @@ async fn a_viewer_reads_and_sees_no_url() {
     for status in &refused {
         assert_eq!(status.code(), Code::PermissionDenied, "{status}");
     }
-    let said = "a token of role viewer may not see ping URLs or the key in them";
+    let said = "permission denied: the viewer role cannot view ping URLs or the ping key";
     assert_eq!([refused[0].message(), refused[1].message()], [said; 2]);
     scene.stop().await;
 }

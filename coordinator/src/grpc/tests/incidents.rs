@@ -83,7 +83,10 @@ async fn the_evidence_says_which_capability_the_agents_of_a_region_lacked() {
         regions[0].because.clone()
     };
     let then = because().await;
-    assert!(then.contains("too old for http.connect_to"), "{then}");
+    assert!(
+        then.contains("too old to support http.connect_to"),
+        "{then}"
+    );
     // What was known when it was decided stays, whatever comes later.
     let _newer = scene.agent("eu-west").await;
     assert_eq!(because().await, then);

@@ -326,7 +326,7 @@ async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
     let regions = made.state.unwrap().regions;
     let reason = |region: &v1::RegionState| region.reason.clone().map(|reason| reason.code);
     assert_eq!(reason(&regions[0]).as_deref(), Some("agent_capability"));
-    assert!(regions[0].because.contains("update them"));
+    assert!(regions[0].because.contains("upgrade them"));
     assert_eq!(reason(&regions[1]), None);
     let assigned = |agent: &FakeAgent| {
         let directory = scene.engine.directory().read();

@@ -84,7 +84,7 @@ async fn a_report_has_those_that_are_named_or_all_by_name() {
     let refused = ask(&scene, &["shp", "shop", "bckup"], (None, None)).await;
     let refused = refused.unwrap_err();
     assert_eq!(refused.code(), Code::NotFound);
-    let said = "no monitor or heartbeat is called `shp` or `bckup`";
+    let said = "no monitor or heartbeat is named `shp` or `bckup`";
     assert_eq!(refused.message(), said);
 
     // The job has never pinged: there is nothing to say of it.
@@ -109,12 +109,15 @@ async fn a_span_that_cannot_be_is_refused_with_the_remedy() {
         field.description
     };
     let future = refused(Some(-1), None).await;
-    assert!(future.contains("is in the future; give a time"), "{future}");
+    assert!(
+        future.contains("is in the future; specify a time"),
+        "{future}"
+    );
     let future = refused(Some(-1), Some(-2)).await;
     assert!(future.contains("is in the future"), "{future}");
     let turned = refused(Some(5), Some(9)).await;
     assert!(turned.contains("is not before the end"), "{turned}");
-    assert!(turned.contains("give an earlier begin"), "{turned}");
+    assert!(turned.contains("specify an earlier start"), "{turned}");
 
     // The end of the year may lie ahead, and an end alone has a month before it.
     let year = ask(&scene, &["shop"], (Some(300), Some(-60)))

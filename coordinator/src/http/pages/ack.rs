@@ -37,13 +37,13 @@ impl IntoResponse for DeadLink {
             Self::Unknown => refused(
                 StatusCode::NOT_FOUND,
                 "Not found",
-                "This link is incomplete, or its channel was removed.",
+                "This link is incomplete, or its channel was deleted.",
                 "Sign in to acknowledge the incident.",
             ),
             Self::Over => refused(
                 StatusCode::GONE,
-                "This incident is over",
-                "There is nothing left to acknowledge.",
+                "This incident is resolved",
+                "It no longer needs to be acknowledged.",
                 "",
             ),
         }
@@ -113,9 +113,6 @@ fn shown(pages: &Pages, incident: &Incident) -> Response {
     };
     match page.render() {
         Ok(page) => Html(page).into_response(),
-        Err(_) => failed(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "this page cannot be shown",
-        ),
+        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     }
 }

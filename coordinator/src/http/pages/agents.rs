@@ -4,8 +4,9 @@ use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
 use vigilmon_common::name::Region;
+use vigilmon_common::plural::counted;
 
-use super::format::{When, counted};
+use super::format::When;
 use super::{Frame, Pages, Wanted};
 use crate::engine::{AgentView, Directory};
 use crate::web_sessions::SignedIn;
@@ -70,7 +71,7 @@ fn verdict(directory: &Directory) -> (&'static str, String) {
         lost += usize::from(state(agent) == "lost");
     }
     match (here, lost) {
-        (0, 0) => ("unknown", "No agent yet".to_owned()),
+        (0, 0) => ("unknown", "No agents yet".to_owned()),
         (here, 0) => ("up", format!("{} connected", counted(here, "agent"))),
         (here, lost) => {
             let all = counted(here + lost, "agent");
@@ -97,7 +98,7 @@ fn card(region: &Region, directory: &Directory) -> RegionCard {
         name: directory.display_name(region),
         summary: match here {
             0 if agents.is_empty() => String::new(),
-            0 => "no agent connected: it has no vote".to_owned(),
+            0 => "no agents connected, so this region cannot vote".to_owned(),
             here => format!("{} connected", counted(here, "agent")),
         },
         agents: agents.into_iter().map(|a| row(a, directory)).collect(),
@@ -119,16 +120,22 @@ fn row(agent: &AgentView, directory: &Directory) -> AgentRow {
     }
     if agent.rejected.len() > REJECTS {
         let more = agent.rejected.len() - REJECTS;
-        faults.push(format!("and {} more", counted(more, "monitor")));
+        faults.push(format!("and {}", counted(more, "more monitor")));
     }
     let load = health.map(|health| {
         let late = vigilmon_common::duration::rounded(health.lateness_max);
-        let mut load = format!("{} under way, at most {late} late", health.running);
+        let mut load = format!(
+            "{} running, maximum start delay {late}",
+            counted(health.running, "check")
+        );
         if health.skipped > 0 {
             load.push_str(&format!(", {} skipped", health.skipped));
         }
         if health.unacked > 0 {
-            load.push_str(&format!(", {} results not yet stored", health.unacked));
+            load.push_str(&format!(
+                ", {} not yet stored",
+                counted(health.unacked, "result")
+            ));
         }
         load
     });

@@ -46,7 +46,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
 /// One of them.
 pub(super) async fn serve(Path(name): Path<String>, headers: HeaderMap) -> Response {
     let Some(asset) = ASSETS.iter().find(|asset| asset.name == name) else {
-        return failed(StatusCode::NOT_FOUND, "there is no such file");
+        return failed(StatusCode::NOT_FOUND, "file not found");
     };
     let known = headers
         .get(IF_NONE_MATCH)

@@ -71,10 +71,7 @@ pub(super) async fn run(
         rows: ROWS,
     };
     let Ok(page) = page.render() else {
-        return failed(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "this page cannot be shown",
-        );
+        return failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page");
     };
     match engine.check(CheckTarget::Monitor(monitor.id.to_string())) {
         Ok(asked) => {

@@ -2,7 +2,7 @@
 //! message the texts of the fields.
 //!
 //! A [`Layout`] says how the usual keys look, and in which order they come. A key that it does not name has its field
-//! under *More*: a new one appears by itself. A form says everything: an empty field is the default, never "as it was".
+//! under *Advanced*: a new one appears by itself. A form says everything: an empty field is the default, never "as it was".
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ pub(super) use given::{Given, Sent};
 pub(super) use layout::{Group, Layout, Look, Values, look};
 
 /// The group of the keys that a layout does not name.
-const MORE: &str = "More";
+const MORE: &str = "Advanced";
 /// Rows for steps that are there to be filled in.
 const SPARE_STEPS: usize = 2;
 /// Names that are offered below a list of them.
@@ -245,7 +245,7 @@ impl<M: Default + 'static> Form<M> {
             }
             for wrong in leaf.key.read(&texts, &mut message) {
                 let remedy = match way {
-                    Way::Steps => "write a time such as 15m, and behind it who is told",
+                    Way::Steps => "enter a delay such as 15m and the channels to notify",
                     _ => wrong.remedy,
                 };
                 problems.add(&leaf.path, wrong.message, remedy);
@@ -437,14 +437,14 @@ impl<M: Default + 'static> Form<M> {
                 // Nobody reads a picture or a certificate that is written as text.
                 ValueType::Image(_) => note(
                     label,
-                    called(from, "a picture"),
-                    called(to, "another picture"),
+                    called(from, "current image"),
+                    called(to, "new image"),
                 ),
                 ValueType::Certificates(_) => {
                     note(
                         label,
-                        called(from, "a certificate"),
-                        called(to, "another certificate"),
+                        called(from, "current certificate"),
+                        called(to, "new certificate"),
                     );
                 }
                 _ => note(label, from, to),
@@ -551,7 +551,7 @@ fn without_secret<M>(key: &Key<M>, text: String) -> String {
     };
     match secret {
         MASK => text,
-        _ => format!("{name}another value"),
+        _ => format!("{name}new value"),
     }
 }
 
@@ -570,7 +570,7 @@ pub(super) fn in_words(problem: &Problem) -> String {
 
 /// What to do, for readers of a form: they have no flags, and add channels in the dashboard.
 fn without_commands(remedy: &str) -> String {
-    let remedy = remedy.replace("with `vigilmon channel add`", "under Alerts, Channels");
+    let remedy = remedy.replace("with `vigilmon channel add`", "under Alerts > Channels");
     keys::without_flags(&remedy)
 }
 

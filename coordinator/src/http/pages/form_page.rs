@@ -241,7 +241,7 @@ pub(super) fn version(given: &Given) -> u64 {
 
 /// There is no form for what the path names.
 pub(super) fn unknown_kind(of: &str) -> Response {
-    let text = format!("There is no such kind of {of}.");
+    let text = format!("Unknown {of} type.");
     refused(StatusCode::NOT_FOUND, "Not found", &text, "")
 }
 
@@ -252,7 +252,7 @@ pub(super) fn of_fields(error: CommandError) -> Result<Problems, CommandError> {
         CommandError::Invalid(problems) => Ok(problems),
         CommandError::Exists { object, name } => {
             let mut problems = Problems::none();
-            let message = format!("there is a {} `{name}` already", object.as_str());
+            let message = format!("{} `{name}` already exists", object.as_str());
             problems.add("name", message, "choose another name");
             Ok(problems)
         }

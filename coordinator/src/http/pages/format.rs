@@ -107,14 +107,6 @@ pub(super) fn said(region: &RegionView) -> String {
     }
 }
 
-/// `1 monitor`, `2 monitors`.
-pub(super) fn counted(count: usize, what: &str) -> String {
-    match count {
-        1 => format!("1 {what}"),
-        _ => format!("{count} {what}s"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

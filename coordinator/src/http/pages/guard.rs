@@ -55,12 +55,12 @@ impl FromRequestParts<Pages> for SignedIn {
         user(pages, &parts.headers).ok_or_else(|| {
             let by_script = parts.headers.contains_key(PART_HEADER) || parts.uri.path() == "/live";
             if by_script {
-                return failed(StatusCode::UNAUTHORIZED, "sign in first: reload the page");
+                return failed(StatusCode::UNAUTHORIZED, "not signed in; reload the page to sign in");
             }
             if parts.method != Method::GET {
-                let text = "Your session has ended. Nothing is lost: sign in in another tab, then reload \
-                            this page and let the browser send the form again.";
-                return refused(StatusCode::UNAUTHORIZED, "Sign in first", text, "");
+                let text = "Your session has ended. To keep your input, sign in from another tab, then \
+                            reload this page and resubmit the form.";
+                return refused(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
             }
             let to = parts.uri.path_and_query().map_or("/", |path| path.as_str());
             see_other(&sign_in_path(to))
@@ -81,9 +81,9 @@ impl FromRequestParts<Pages> for Editor {
         }
         Err(refused(
             StatusCode::FORBIDDEN,
-            "Not allowed",
-            "You signed in as a viewer: you may look, and change nothing.",
-            "Sign in with the token of an editor.",
+            "Permission denied",
+            "You are signed in with the viewer role, which is read-only.",
+            "To make changes, sign in with a token that has the editor role.",
         ))
     }
 }
@@ -125,10 +125,10 @@ pub(super) async fn same_origin(
     }
     refused(
         StatusCode::FORBIDDEN,
-        "Refused",
-        "This request did not come from a page of this coordinator.",
-        "Go back to the page and do it there. If you did: a proxy before the coordinator must \
-         pass on the Host header, or --public-url must name the address that you see.",
+        "Request blocked",
+        "This request did not come from the dashboard (CSRF protection).",
+        "Try again from the dashboard. If the error persists, make your reverse proxy forward \
+         the Host header, or set --public-url to the URL shown in your browser.",
     )
 }
 

@@ -8,8 +8,9 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::plural::counted;
 
-use super::format::{When, counted};
+use super::format::When;
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::{Frame, Pages, Wanted, no, schedule, uptime};
 use crate::engine::{Directory, UptimeLately};
@@ -53,7 +54,7 @@ pub(super) fn summary(counts: &Counts) -> Option<Summary> {
     let parts = [3, 0, 1, 2, 4].map(|place| (WORDS[place], counts[place]));
     Some(Summary {
         status: WORDS[worst],
-        total: counted(counts.iter().sum(), "heartbeat"),
+        total: counted(counts.iter().sum::<usize>(), "heartbeat"),
         parts: parts.into_iter().filter(|(_, count)| *count > 0).collect(),
     })
 }
@@ -80,7 +81,7 @@ impl Why {
     pub(super) fn of(view: &View) -> Option<Self> {
         let (text, at) = match (view.status, view.deadline, view.runs.last()) {
             (HeartbeatStatus::Late, Some(alarm), _) => (
-                "a ping is overdue; alarm".to_owned(),
+                "ping overdue; incident opens".to_owned(),
                 Some(When::until(alarm)),
             ),
             (HeartbeatStatus::New, Some(alarm), _) => {
@@ -88,10 +89,13 @@ impl Why {
                     Some(_) => "no ping since it was resumed",
                     None => "no ping yet",
                 };
-                (format!("{silence}; alarm"), Some(When::until(alarm)))
+                (
+                    format!("{silence}; incident opens"),
+                    Some(When::until(alarm)),
+                )
             }
             (HeartbeatStatus::Up, _, Some(run)) if view.unobserved.is_none() => {
-                ("a run began".to_owned(), Some(When::ago(run.started)))
+                ("run started".to_owned(), Some(When::ago(run.started)))
             }
             _ => (view.reason.clone(), None),
         };
@@ -191,8 +195,8 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
         return ("unknown", String::new());
     };
     match () {
-        () if exist == 0 => ("unknown", "No job is watched".to_owned()),
-        () if total == 0 => ("unknown", "No heartbeat matches".to_owned()),
+        () if exist == 0 => ("unknown", "No heartbeats configured".to_owned()),
+        () if total == 0 => ("unknown", "No matching heartbeats".to_owned()),
         () if *down > 0 => ("down", format!("{} down", of(*down))),
         () if *late > 0 => ("late", format!("{} late", of(*late))),
         () if *up > 0 && *new > 0 => ("up", format!("{} up", of(*up))),
@@ -257,8 +261,8 @@ mod tests {
         );
         assert_eq!(said([0, 0, 1, 1, 0]), "1 of 2 heartbeats is up");
         assert_eq!(said([0, 0, 0, 0, 1]), "The heartbeat is paused");
-        assert_eq!(said([0; 5]), "No job is watched");
-        assert_eq!(verdict(&[0; 5], 3, "heartbeat").1, "No heartbeat matches");
+        assert_eq!(said([0; 5]), "No heartbeats configured");
+        assert_eq!(verdict(&[0; 5], 3, "heartbeat").1, "No matching heartbeats");
     }
 
     #[test]

@@ -268,7 +268,7 @@ fn said(region: &RegionEvidence, directory: &Directory) -> Vec<String> {
             (Some(reason), _) => reason.to_string(),
             (None, Some(OutcomeKind::Up)) => "up".to_owned(),
             (None, Some(outcome)) => outcome.as_str().to_owned(),
-            (None, None) => return "no result yet".to_owned(),
+            (None, None) => return "no results yet".to_owned(),
         };
         let run = match agent.run_length {
             0 | 1 => String::new(),
@@ -284,7 +284,7 @@ fn said(region: &RegionEvidence, directory: &Directory) -> Vec<String> {
     let lines = because.into_iter().chain(region.agents.iter().map(line));
     let lines: Vec<String> = lines.collect();
     match lines.is_empty() {
-        true => vec!["no result yet".to_owned()],
+        true => vec!["no results yet".to_owned()],
         false => lines,
     }
 }
@@ -338,7 +338,7 @@ async fn deliveries(engine: &Handle, incident: &Incident) -> Result<Vec<Delivery
         at: None,
         attempt: 0,
         result: "waiting",
-        detail: "not tried yet".to_owned(),
+        detail: "not attempted yet".to_owned(),
     });
     let tried = found.iter().map(|d| Delivery {
         channel: name(&d.channel),
@@ -370,7 +370,9 @@ pub(super) async fn act(
     let engine = &pages.site.engine;
     let note = given.note.trim().to_owned();
     if note.chars().count() > NOTE_MAX {
-        return unprocessable(&format!("The text is longer than {NOTE_MAX} characters."));
+        return unprocessable(&format!(
+            "The comment is longer than {NOTE_MAX} characters."
+        ));
     }
     let by = Actor { name: user.name() };
     let id = match read(&id) {
@@ -383,7 +385,7 @@ pub(super) async fn act(
         "comment" => engine.comment(by, id, note).await,
         "resolve" => engine.resolve(by, id, given.force == "yes").await,
         _ => {
-            let (title, text) = ("Not found", "There is no such action.");
+            let (title, text) = ("Not found", "Unknown action.");
             return refused(StatusCode::NOT_FOUND, title, text, "");
         }
     };
@@ -391,16 +393,15 @@ pub(super) async fn act(
         Ok(_) => see_other(&format!("/incidents/{id}")),
         // The remedy of the command line is a flag.
         Err(CommandError::Refused { message, hint }) if !hint.is_empty() => {
-            let hint =
-                "Acknowledge it, or go back and say that it is to end although it is still down.";
-            refused(StatusCode::CONFLICT, "Not done", &message, hint)
+            let hint = "Acknowledge the incident, or go back and select \"Resolve even if it is still down\".";
+            refused(StatusCode::CONFLICT, "Request failed", &message, hint)
         }
         Err(error) => no(&error),
     }
 }
 
 fn unprocessable(text: &str) -> Response {
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "")
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
 }
 
 fn read(id: &str) -> Result<IncidentId, CommandError> {

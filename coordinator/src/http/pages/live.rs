@@ -60,7 +60,7 @@ pub(super) async fn stream(
     headers: HeaderMap,
 ) -> Response {
     let Ok(place) = pages.streams.clone().try_acquire_owned() else {
-        let text = "too many pages are open; reload this one to see what is new";
+        let text = "too many live connections; reload this page to see updates";
         return failed(StatusCode::SERVICE_UNAVAILABLE, text);
     };
     let again = headers.get("last-event-id").and_then(|id| id.to_str().ok());

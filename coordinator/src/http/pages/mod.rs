@@ -284,10 +284,7 @@ impl Wanted {
             page.render()
         };
         let Ok(text) = rendered else {
-            return failed(
-                StatusCode::INTERNAL_SERVER_ERROR,
-                "this page cannot be shown",
-            );
+            return failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page");
         };
         if !self.part {
             return Html(text).into_response();
@@ -355,14 +352,16 @@ fn failed(status: StatusCode, text: &str) -> Response {
 fn no(error: &CommandError) -> Response {
     let (status, title, hint) = match error {
         CommandError::NotFound { .. } => (StatusCode::NOT_FOUND, "Not found", ""),
-        CommandError::Refused { hint, .. } => (StatusCode::CONFLICT, "Not done", hint.as_str()),
+        CommandError::Refused { hint, .. } => {
+            (StatusCode::CONFLICT, "Request failed", hint.as_str())
+        }
         CommandError::Unavailable(_) => (
             StatusCode::SERVICE_UNAVAILABLE,
-            "Not now",
+            "Service unavailable",
             "Try again in a moment.",
         ),
         CommandError::Invalid(_) | CommandError::Exists { .. } | CommandError::Conflict { .. } => {
-            (StatusCode::UNPROCESSABLE_ENTITY, "Not done", "")
+            (StatusCode::UNPROCESSABLE_ENTITY, "Request failed", "")
         }
     };
     refused(status, title, &error.to_string(), hint)

@@ -204,8 +204,8 @@ async fn results(
 fn why(view: &View) -> String {
     match (view.status, view.reason.is_empty()) {
         (_, false) => view.reason.clone(),
-        (Status::Paused, true) => "checks are suspended until it is resumed".to_owned(),
-        (_, true) => format!("no region votes Down; {} needed", view.required),
+        (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
+        (_, true) => format!("no region votes down; quorum is {}", view.required),
     }
 }
 
@@ -268,10 +268,14 @@ pub(super) fn facts(seen: &Observation) -> Vec<(&'static str, String)> {
     if !seen.address.is_empty() {
         facts.push(("Address", seen.address.clone()));
     }
-    facts.extend(seen.redirects.iter().map(|to| ("Redirected", to.clone())));
-    facts.extend(seen.assertions.iter().map(|one| ("Judged", one.clone())));
+    facts.extend(
+        seen.redirects
+            .iter()
+            .map(|to| ("Redirected to", to.clone())),
+    );
+    facts.extend(seen.assertions.iter().map(|one| ("Assertion", one.clone())));
     if let Some(end) = seen.certificate_not_after {
-        facts.push(("Certificate until", end.to_rfc3339()));
+        facts.push(("Certificate expires", end.to_rfc3339()));
     }
     facts
 }

@@ -9,8 +9,9 @@ use vigilmon_common::decide::{Status, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
+use vigilmon_common::plural::counted;
 
-use super::format::{When, counted, said, vote};
+use super::format::{When, said, vote};
 use super::heartbeats::{self, Summary};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::{Frame, Pages, Wanted, no, uptime};
@@ -140,8 +141,8 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
         return ("unknown", String::new());
     };
     match () {
-        () if exist == 0 => ("unknown", "Nothing is watched".to_owned()),
-        () if total == 0 => ("unknown", "No monitor matches".to_owned()),
+        () if exist == 0 => ("unknown", "No monitors configured".to_owned()),
+        () if total == 0 => ("unknown", "No matching monitors".to_owned()),
         () if *down > 0 => ("down", format!("{} down", of(*down))),
         () if *failing > 0 => (
             "degraded",
@@ -222,8 +223,8 @@ mod tests {
             said([0, 2, 1, 0, 2, 0]),
             "2 of 5 monitors are failing in some regions"
         );
-        assert_eq!(said([0; 6]), "Nothing is watched");
-        assert_eq!(verdict(&[0; 6], 3, "monitor").1, "No monitor matches");
+        assert_eq!(said([0; 6]), "No monitors configured");
+        assert_eq!(verdict(&[0; 6], 3, "monitor").1, "No matching monitors");
         let found = verdict(&[0, 0, 0, 0, 1, 0], 3, "matching monitor").1;
         assert_eq!(found, "The matching monitor is up");
         assert_eq!(said([0, 0, 0, 0, 0, 2]), "All monitors are paused");

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::plural::counted;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
 
@@ -101,10 +102,7 @@ impl Bars {
         };
         Self::drawn(
             results.iter().map(bar),
-            match all {
-                1 => format!("One result, {failed} down"),
-                _ => format!("The last {all} results, {failed} of them down"),
-            },
+            format!("Recent results: {}, {failed} down", counted(all, "check")),
         )
     }
 

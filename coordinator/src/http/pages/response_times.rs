@@ -357,8 +357,8 @@ fn said(summary: &Summary) -> String {
     match (times, summary.down) {
         (Some(times), 0) => times,
         (Some(times), down) => format!("{times}, {down} of {all} down"),
-        (None, 0) => "nothing conclusive".to_owned(),
-        (None, _) => format!("all {all} down"),
+        (None, 0) => "inconclusive".to_owned(),
+        (None, _) => format!("{all} of {all} down"),
     }
 }
 

@@ -151,7 +151,7 @@ fn row(route: &Route, routing: &Routing) -> Row {
             .chain(
                 route
                     .remind
-                    .map(|after| format!("after {}: a reminder", duration::format(after))),
+                    .map(|after| format!("after {}: reminder", duration::format(after))),
             )
             .collect(),
     }
@@ -222,16 +222,16 @@ fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
     };
     let by = heard.by.iter().map(|by| match by {
         By::Route(id) => format!("route {}", route(id)),
-        By::Step(id, number) => format!("route {}, step {number}", route(id)),
-        By::Notify => "named by itself".to_owned(),
-        By::Default => "there is no route: every channel".to_owned(),
+        By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
+        By::Notify => "listed under Additional channels".to_owned(),
+        By::Default => "no routes exist, so every channel is notified".to_owned(),
     });
     let mut why = by.collect::<Vec<_>>().join(", ");
     if !heard.events.is_empty() {
         why.push_str(&format!("; {} only", heard.events.join(", ")));
     }
     let (when, unless) = match heard.after {
-        None => ("at once".to_owned(), ""),
+        None => ("immediately".to_owned(), ""),
         Some(after) => (
             format!("after {}", duration::format(after)),
             "; unless acknowledged",
@@ -264,8 +264,8 @@ pub(super) async fn remove(
     Form(given): Form<Sure>,
 ) -> Response {
     if !given.is_given() {
-        let text = "Tick the box to remove a route.";
-        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "");
+        let text = "Select the confirmation checkbox to delete this route.";
+        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
     }
     let engine = &pages.site.engine;
     match engine.remove_route(by(&user), &reference).await {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{Cron, Schedule};
+use vigilmon_common::plural::counted;
 
 const DAYS: [&str; 7] = [
     "Sunday",
@@ -58,7 +59,7 @@ fn period(every: Duration) -> String {
         let fits = every == Duration::from_secs(count * seconds) && count > 0;
         fits.then(|| match count {
             1 => word.to_owned(),
-            _ => format!("{count} {word}s"),
+            _ => counted(count, word),
         })
     };
     let units = [

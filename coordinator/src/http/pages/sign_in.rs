@@ -23,8 +23,7 @@ use crate::store::Role;
 use crate::web_sessions::Permissions;
 
 /// How another link is made.
-const ANOTHER: &str = "Run `vigilmon sign-in` where the command line reaches the coordinator: it \
-                       prints a new one. Or sign in with a token.";
+const ANOTHER: &str = "Run `vigilmon sign-in` to get a new link, or sign in with an API token.";
 
 /// Where to go after the sign-in.
 #[derive(Deserialize)]
@@ -81,13 +80,13 @@ pub(super) async fn by_token(
     let to = own_path(&given.to);
     let Some(token) = site.engine.api_token(given.token.trim()) else {
         return not_signed_in(site, peer, now, || {
-            tracing::info!(%peer, "a sign-in with an unknown token was refused");
+            tracing::info!(%peer, "sign-in rejected: unknown token");
             let problem = "This token is unknown, expired or revoked.";
             form(&pages, StatusCode::UNPROCESSABLE_ENTITY, to, problem)
         });
     };
     if token.role == Role::Ingest {
-        let problem = "This token is for pings of heartbeats; it opens no page.";
+        let problem = "This token can only send heartbeat pings. It cannot be used to sign in.";
         return form(&pages, StatusCode::UNPROCESSABLE_ENTITY, to, problem);
     }
     let secret = site
@@ -113,10 +112,7 @@ pub(super) async fn link(
     let base = &pages.base;
     match (EnterPage { base, to }).render() {
         Ok(page) => Html(page).into_response(),
-        Err(_) => failed(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "this page cannot be shown",
-        ),
+        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     }
 }
 
@@ -131,7 +127,7 @@ pub(super) async fn by_link(
     let now = site.engine.clock().now();
     match site.web_sessions.follow(&link, now) {
         Ok(secret) => {
-            tracing::info!(%peer, "signed in by a link");
+            tracing::info!(%peer, "signed in with a link");
             signed_in(&pages, &secret, own_path(&back.to))
         }
         Err(why) => not_signed_in(site, peer, now, || bad_link(why)),
@@ -182,27 +178,24 @@ fn form(pages: &Pages, status: StatusCode, to: &str, problem: &str) -> Response 
     let base = &pages.base;
     match (SignInPage { base, to, problem }).render() {
         Ok(page) => (status, Html(page)).into_response(),
-        Err(_) => failed(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "this page cannot be shown",
-        ),
+        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     }
 }
 
 fn bad_link(why: LinkRefused) -> Response {
     let (title, text) = match why {
         LinkRefused::Used => (
-            "This link was used already",
-            "A sign-in link works once. If it was not you who used it, somebody else is signed in: \
-             `vigilmon token revoke` ends every session that rests on a token.",
+            "This link has already been used",
+            "A sign-in link works only once. If you did not use it, someone else is signed in. \
+             Run `vigilmon token revoke` to end all sessions tied to the token.",
         ),
         LinkRefused::Expired => (
-            "This link is too old",
-            "A sign-in link works within ten minutes.",
+            "This link has expired",
+            "A sign-in link is valid for 10 minutes.",
         ),
         LinkRefused::Unknown => (
-            "This link does not work",
-            "It is not one of this coordinator's, or the coordinator was started again since.",
+            "This link is not valid",
+            "This coordinator did not issue the link, or has restarted since issuing it.",
         ),
     };
     refused(StatusCode::GONE, title, text, ANOTHER)
@@ -212,7 +205,7 @@ fn too_often(wait: std::time::Duration) -> Response {
     let mut response = refused(
         StatusCode::TOO_MANY_REQUESTS,
         "Too many attempts",
-        "From your address too many sign-ins failed.",
+        "There were too many failed sign-in attempts from your IP address.",
         "Wait a few seconds, then try again.",
     );
     response

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
+use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{PublicStatus, StatusPage, open_notice};
 
 use super::{Frame, Pages, Wanted};
@@ -71,10 +72,7 @@ pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wan
 /// `12 entries, 1 down`.
 fn entries(statuses: &[PublicStatus]) -> String {
     let down = statuses.iter().filter(|one| **one == PublicStatus::Down);
-    let mut text = match statuses.len() {
-        1 => "1 entry".to_owned(),
-        count => format!("{count} entries"),
-    };
+    let mut text = counted(statuses.len(), "entry");
     match down.count() {
         0 => {}
         count => text.push_str(&format!(", {count} down")),

@@ -58,7 +58,7 @@ impl Listed {
         });
         Self {
             uptime: uptimes.map_or_else(|| NONE.to_owned(), |all| shown(&all[LISTED])),
-            title: format!("Up in the last {}", all.collect::<Vec<_>>().join(", ")),
+            title: format!("Uptime in the last {}", all.collect::<Vec<_>>().join(", ")),
             figures,
         }
     }
@@ -90,13 +90,13 @@ mod tests {
             outages: 1,
         });
         let listed = Listed::of(Some(&uptimes));
-        assert_eq!(listed.uptime, "99.86 %");
+        assert_eq!(listed.uptime, "99.86%");
         let narrow: Vec<bool> = listed.figures.iter().map(Figure::is_listed).collect();
         assert_eq!(narrow, [false, false, true, false]);
         assert_eq!(
             listed.title,
-            "Up in the last 24 hours: 95.83 %, 7 days: 99.40 %, 30 days: 99.86 %, \
-             90 days: 99.90 % (50.00 % observed)"
+            "Uptime in the last 24 hours: 95.83%, 7 days: 99.40%, 30 days: 99.86%, \
+             90 days: 99.90% (50.00% observed)"
         );
         assert_eq!(Listed::of(None).uptime, "–");
     }

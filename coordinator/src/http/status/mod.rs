@@ -273,7 +273,7 @@ fn badge_days(uri: &Uri) -> Result<Option<usize>, String> {
     let span = duration::parse(&span).ok();
     let span = span.filter(|span| (DAY..=DAY * DAYS).contains(span));
     let days = span.and_then(|span| usize::try_from(span.as_secs().div_ceil(DAY.as_secs())).ok());
-    let reason = || format!("uptime: write 1d to {DAYS}d with the unit, such as ?uptime=30d\n");
+    let reason = || format!("uptime: use a duration from 1d to {DAYS}d, such as ?uptime=30d\n");
     days.map(Some).ok_or_else(reason)
 }
 

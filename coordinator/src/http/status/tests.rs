@@ -60,7 +60,7 @@ async fn nothing_internal_is_told_and_markup_is_text() {
         assert!(answer.header("cache-control").unwrap().contains("public"));
     }
     let answer = scene.get("x", "/status/acme").await;
-    assert!(answer.body.contains("We are fixing a problem"));
+    assert!(answer.body.contains("We have identified a problem"));
     assert!(
         answer
             .body
@@ -101,7 +101,7 @@ async fn a_host_name_of_its_own_shows_nothing_else() {
     ] {
         let answer = scene.get(HOST, path).await;
         assert_eq!(answer.status, 404, "{path}");
-        assert!(answer.body.contains("no such page"), "{path}");
+        assert!(answer.body.contains("Page not found"), "{path}");
     }
     assert_eq!(scene.get(HOST, "/health/live").await.status, 200);
     assert!(scene.pings(made.id).await.is_empty());
@@ -122,7 +122,7 @@ async fn what_is_not_there_says_so() {
     ] {
         let answer = scene.get("x", path).await;
         assert_eq!(answer.status, 404, "{path}");
-        assert!(answer.body.contains("There is no such page"), "{path}");
+        assert!(answer.body.contains("Page not found"), "{path}");
     }
     let answer = scene.get("x", "/status/acme/").await;
     assert_eq!(
@@ -145,7 +145,7 @@ async fn a_page_forgets_what_was_removed_and_stays() {
     removed.unwrap();
     let shown = scene.get("x", "/status/acme").await;
     assert_eq!(shown.status, 200);
-    assert!(shown.body.contains("Nothing is shown here"));
+    assert!(shown.body.contains("No systems are listed"));
     assert!(!shown.body.contains("import"));
     let summary = scene.get("x", "/status/acme/summary.json").await;
     let nothing = r#"{"title":"Acme","status":"unknown","entries":[],"posts":[]}"#;
@@ -272,7 +272,7 @@ async fn the_headline_of_a_notice_names_no_entry() {
     posted.await.unwrap();
 
     let body = scene.get("x", "/status/acme").await.body;
-    assert!(body.contains("We are fixing a problem"), "{body}");
+    assert!(body.contains("We have identified a problem"), "{body}");
     assert!(!body.contains(named), "{body}");
     scene.stop().await;
 }

@@ -48,6 +48,7 @@ pub(super) struct Texts {
     pub(super) not_found_text: String,
     pub(super) back: String,
     decimal: String,
+    percent: String,
     unit_days: String,
     unit_hours: String,
     unit_minutes: String,
@@ -115,10 +116,13 @@ impl Texts {
     }
 
     pub(super) fn percent(&self, share: Percent) -> String {
-        share.to_string().replace('.', &self.decimal)
+        let text = share.to_string();
+        let number = text.trim_end_matches('%');
+        self.percent
+            .replace("{n}", &number.replace('.', &self.decimal))
     }
 
-    /// `99.95 % uptime`, with how long was observed where that is much less than so many days.
+    /// `99.95% uptime`, with how long was observed where that is much less than so many days.
     pub(super) fn uptime(&self, whole: &Uptime, days: u32) -> String {
         let Some(share) = whole.uptime() else {
             return self.no_data.clone();
@@ -195,6 +199,12 @@ mod tests {
             }
         }
         assert_eq!(texts.headline(PublicStatus::Up, None), texts.all_up);
+    }
+
+    #[test]
+    fn each_language_has_its_own_percent_format() {
+        assert_eq!(Texts::of(Language::English).percent(Percent::ALL), "100%");
+        assert_eq!(Texts::of(Language::German).percent(Percent::ALL), "100 %");
     }
 
     #[test]

@@ -114,7 +114,8 @@ async fn who_is_refused_keeps_the_mail_from_nobody_else() {
     assert_eq!(refusals.len(), 1);
     assert_eq!(refusals[0].receiver, "ops@example.com");
     assert!(refusals[0].is_final());
-    let detail = "taken for 1 of 2; refused for ops@example.com: 550 5.1.1 User unknown";
+    let detail =
+        "accepted for 1 of 2 recipients; rejected for ops@example.com: 550 5.1.1 User unknown";
     assert_eq!(sent.detail, detail);
     let mail = &relay.taken()[0];
     assert_eq!(mail.to, ["RCPT TO:<on-call@example.com>"]);

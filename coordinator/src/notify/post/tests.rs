@@ -82,7 +82,7 @@ async fn addresses_that_are_denied_are_not_reached_by_number_or_by_name() {
         let url = format!("http://{host}:{port}/");
         let refused = failure(send_by(&strict, &url).await);
         assert!(
-            refused.text.starts_with("not allowed: "),
+            refused.text.starts_with("address not allowed: "),
             "{host}: {}",
             refused.text
         );
@@ -131,7 +131,7 @@ async fn an_answer_that_is_cut_off_counts_by_its_status() {
         let refused = failure(answered(answer).await);
         assert_eq!(refused.kind, FailureKind::Transient);
         assert!(
-            refused.text.starts_with("the exchange failed: "),
+            refused.text.starts_with("request failed: "),
             "{}",
             refused.text
         );

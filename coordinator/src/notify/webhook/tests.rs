@@ -63,6 +63,6 @@ async fn a_secret_that_is_none_sends_nothing() {
         now(),
     )
     .await;
-    assert_eq!(attempted.detail, "its signing secret is malformed");
+    assert_eq!(attempted.detail, "the signing secret is malformed");
     assert!(receiver.received().is_empty());
 }

@@ -280,7 +280,8 @@ async fn a_receiver_that_is_gone_switches_its_channel_off_and_the_fallback_hears
     let copy = &bench.inbox.messages()[0];
     assert_eq!(copy.subject, "DOWN: api.example.com/health (api)");
     assert!(
-        copy.text.contains("Copy: channel-1 could not deliver this"),
+        copy.text
+            .contains("Copy: channel-1 could not deliver this notification"),
         "{}",
         copy.text
     );
@@ -323,7 +324,7 @@ async fn a_secret_that_another_key_sealed_waits_for_the_right_key() {
     };
     assert_eq!(stored.state, RowState::Pending);
     assert!(
-        stored.last_error.contains("another key"),
+        stored.last_error.contains("a different key"),
         "{}",
         stored.last_error
     );

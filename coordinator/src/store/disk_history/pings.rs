@@ -64,7 +64,7 @@ impl Groups {
 }
 
 fn span(key: &[u8]) -> Result<Span, Cause> {
-    key::ping_span(key).ok_or_else(|| Cause::new("a group of pings has no numbers"))
+    key::ping_span(key).ok_or_else(|| Cause::new("a ping group has no sequence numbers"))
 }
 
 /// What stores a group, and which numbers it has; `None` without a ping.
@@ -127,7 +127,7 @@ pub(super) fn replay(tables: &dyn Tables, after: u64, limit: usize) -> Result<Ve
         if found.len() >= limit {
             return Ok(Break(()));
         }
-        let group = pings::decode(value).map_err(unreadable("group of pings"))?;
+        let group = pings::decode(value).map_err(unreadable("ping group"))?;
         found.extend(group.into_iter().filter(|ping| ping.seq > after));
         Ok(Continue(()))
     })?;
@@ -157,5 +157,5 @@ pub(super) fn of(
 pub(super) fn body(tables: &dyn Tables, seq: u64) -> Result<Option<Bytes>, Cause> {
     let value = tables.get(Table::PingBodies, &key::ping_body(seq))?;
     let body = value.map(pings::decode_body).transpose();
-    body.map_err(unreadable("ping's body"))
+    body.map_err(unreadable("ping body"))
 }

@@ -22,7 +22,7 @@ const DAY_MILLIS: i64 = 24 * HOUR_MILLIS;
 
 /// What errors say about bytes that are no record.
 pub(super) fn unreadable(what: &'static str) -> impl Fn(Invalid) -> Cause {
-    move |e| Cause::new(format!("a {what} cannot be read: {}", e.0))
+    move |e| Cause::new(format!("cannot read {what}: {}", e.0))
 }
 
 pub(super) fn replay(
@@ -36,9 +36,10 @@ pub(super) fn replay(
         if chunks.len() == limit {
             return Ok(Break(()));
         }
-        let no = key::chunk_no(key).ok_or_else(|| Cause::new("a group has no number"))?;
-        let head = results::Head::read(value).map_err(unreadable("group of results"))?;
-        let results = results::decode(value).map_err(unreadable("group of results"))?;
+        let no = key::chunk_no(key)
+            .ok_or_else(|| Cause::new("a result group has no sequence number"))?;
+        let head = results::Head::read(value).map_err(unreadable("result group"))?;
+        let results = results::decode(value).map_err(unreadable("result group"))?;
         chunks.push(Chunk {
             no,
             back_filled: head.back_filled,
@@ -68,7 +69,7 @@ pub(super) fn results(
 fn logged(tables: &dyn Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
     let mut found = Vec::new();
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
-        let head = results::Head::read(value).map_err(unreadable("group of results"))?;
+        let head = results::Head::read(value).map_err(unreadable("result group"))?;
         if head.earliest < query.to && head.latest >= query.from && head.names(query.monitor) {
             take(value, query, &mut found)?;
         }
@@ -79,7 +80,7 @@ fn logged(tables: &dyn Tables, query: &ResultQuery) -> Result<Vec<RegionResult>,
 
 fn take(value: &[u8], query: &ResultQuery, found: &mut Vec<RegionResult>) -> Result<(), Cause> {
     let results = results::decode_where(value, |monitor| monitor == query.monitor);
-    let results = results.map_err(unreadable("group of results"))?;
+    let results = results.map_err(unreadable("result group"))?;
     found.extend(results.into_iter().filter(|r| query.takes(r)));
     Ok(())
 }
@@ -96,7 +97,8 @@ fn sealed(
     let mut newer = None;
     let mut verdict = Continue(());
     tables.scan(Table::Day(day), range, true, |key, value| {
-        let hour = key::block_hour(key).ok_or_else(|| Cause::new("a block has no hour"))?;
+        let hour =
+            key::block_hour(key).ok_or_else(|| Cause::new("a result block has no timestamp"))?;
         if newer.is_some_and(|newer| newer != hour) {
             // All of the hours after this one has been seen.
             let seen_from = day * DAY_MILLIS + i64::from(hour + 1) * HOUR_MILLIS;
@@ -165,7 +167,7 @@ pub(super) fn incidents(
             .get(17..)
             .ok_or_else(|| Cause::new("an incident has no key"))?;
         let value = tables.get(Table::Incidents, of)?;
-        let value = value.ok_or_else(|| Cause::new("an incident of a monitor is gone"))?;
+        let value = value.ok_or_else(|| Cause::new("a monitor refers to a missing incident"))?;
         found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);
         Ok(Continue(()))
     })?;

@@ -70,7 +70,7 @@ fn choose(
         &*key::chunk(HistoryNo(applied.0.saturating_add(1))),
     );
     tables.scan(Table::Log, range, false, |key, value| {
-        let head = results::Head::read(value).map_err(unreadable("group of results"))?;
+        let head = results::Head::read(value).map_err(unreadable("result group"))?;
         if head.latest + SEAL_AGE > now || pass.results >= PASS_MAX {
             return Ok(Break(()));
         }
@@ -100,7 +100,7 @@ fn read_part(
             // The last byte of an id is random.
             usize::from(monitor.as_bytes()[15]) % parts == part
         });
-        all.extend(own.map_err(unreadable("group of results"))?);
+        all.extend(own.map_err(unreadable("result group"))?);
         Ok(Continue(()))
     })?;
     Ok(all)

@@ -163,7 +163,8 @@ pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
 }
 
 fn parts(note: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
-    key::unsummarised_parts(note).ok_or_else(|| Cause::new("a note of an hour has no hour"))
+    key::unsummarised_parts(note)
+        .ok_or_else(|| Cause::new("a pending summary marker has no timestamp"))
 }
 
 /// Adds a monitor's sealed results of an hour.
@@ -176,7 +177,7 @@ fn sealed(
     let prefix = key::blocks_of_hour(monitor, hour_of_day(hour));
     let range = (prefix.as_slice(), &*key::behind(&prefix));
     tables.scan(Table::Day(day_of(hour)), range, false, |_, value| {
-        results::timings(value, monitor, found).map_err(unreadable("block of results"))?;
+        results::timings(value, monitor, found).map_err(unreadable("result block"))?;
         Ok(Continue(()))
     })
 }
@@ -213,7 +214,7 @@ fn logged(
 ) -> Result<BTreeMap<Time, Vec<Timing>>, Cause> {
     let mut found = Vec::new();
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
-        let unreadable = unreadable("group of results");
+        let unreadable = unreadable("result group");
         let head = results::Head::read(value).map_err(&unreadable)?;
         if head.earliest < span.to && head.latest >= span.results_from && head.names(monitor) {
             results::timings(value, monitor, &mut found).map_err(&unreadable)?;
@@ -243,7 +244,7 @@ fn summarised(
     for month in tables.months().into_iter().filter(|m| months.contains(m)) {
         tables.scan(Table::Month(month), range, false, |key, value| {
             let hour = key::summary_hour(key);
-            let hour = hour.ok_or_else(|| Cause::new("a summary has no hour"))?;
+            let hour = hour.ok_or_else(|| Cause::new("an hourly summary has no timestamp"))?;
             let regions = summaries::decode(value).map_err(unreadable("summary"))?;
             for (region, summary) in regions {
                 let point = (region, hour.floor(span.step));
@@ -275,7 +276,7 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
     })?;
     // What is in the log yet will be noted when it is sealed.
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
-        let head = results::Head::read(value).map_err(unreadable("group of results"))?;
+        let head = results::Head::read(value).map_err(unreadable("result group"))?;
         kept = kept.min(day_of(head.earliest));
         Ok(Continue(()))
     })?;

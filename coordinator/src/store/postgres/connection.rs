@@ -40,16 +40,17 @@ pub enum DatabaseError {
     /// It is away, starting or read-only: worth another attempt.
     #[error("the database is not available: {0}")]
     Unavailable(String),
-    #[error("the database does not answer")]
+    #[error("the database is not responding")]
     Timeout,
     /// An operator has to change something; the text says what.
     #[error("the database cannot be used: {0}")]
     Refused(String),
     /// A statement failed, with this SQLSTATE.
-    #[error("the database says: {text} ({code})")]
+    #[error("database error: {text} ({code})")]
     Statement { code: String, text: String },
     #[error(
-        "the leader has lost its lease: the database is away, or another coordinator took over"
+        "the leader lost its lease: the database is unavailable, or another coordinator became \
+         the leader"
     )]
     TermOver,
 }
@@ -200,7 +201,7 @@ impl Open {
                     if said.file() == Some("syncrep.c") && said.detail().is_some() =>
                 {
                     return Err(DatabaseError::Refused(format!(
-                        "{}; look at its synchronous standby",
+                        "{}; check the database's synchronous standby",
                         said.message()
                     )));
                 }
@@ -243,7 +244,7 @@ impl Database {
             .await;
             (
                 at,
-                open.unwrap_or_else(|_| Err(unavailable("no connection in time"))),
+                open.unwrap_or_else(|_| Err(unavailable("connection timed out"))),
             )
         };
         let mut attempts: FuturesUnordered<_> = (0..self.url.servers.len()).map(attempt).collect();
@@ -291,8 +292,8 @@ impl Database {
             if row.is("unsynced") {
                 let [role, _] = url.sql_names();
                 return Err(DatabaseError::Refused(format!(
-                    "synchronous_commit is off, so a crash would lose what was acknowledged; \
-                     run: ALTER ROLE {role} SET synchronous_commit = on;"
+                    "synchronous_commit is off, so a crash could lose acknowledged writes; run: \
+                     ALTER ROLE {role} SET synchronous_commit = on;"
                 )));
             }
         }
@@ -364,7 +365,8 @@ fn classify(error: &Error, url: &DatabaseUrl) -> DatabaseError {
         // PgBouncer has one code for all that it refuses.
         "08P01" if text.contains("authentication failed") => password,
         "28000" => format!(
-            "let the role in by pg_hba.conf; if it is missing, run: CREATE ROLE {role} LOGIN PASSWORD '…';"
+            "allow the role in pg_hba.conf; if the role does not exist, run: CREATE ROLE {role} \
+             LOGIN PASSWORD '…';"
         ),
         "3D000" => format!("run: CREATE DATABASE {database} OWNER {role};"),
         "42501" => format!("run: GRANT CONNECT, CREATE ON DATABASE {database} TO {role};"),
@@ -392,21 +394,23 @@ fn classify_local(error: &Error) -> DatabaseError {
         .map_or_else(|| error.to_string(), ToString::to_string);
     let remedy = match &text {
         text if text.contains("UnsupportedCertVersion") => {
-            "give the server a certificate of X.509 version 3"
+            "configure the server with an X.509 version 3 certificate"
         }
         text if text.contains("not valid for name") => {
-            "use a host name that is in its certificate, or sslmode=verify-ca with sslrootcert"
+            "use a hostname listed in the server's certificate, or sslmode=verify-ca with \
+             sslrootcert"
         }
         text if text.contains("invalid peer certificate") => {
-            "name its authority in the URL with sslrootcert=FILE, or encrypt without verifying by sslmode=require"
+            "add sslrootcert=FILE with the CA certificate to the URL, or use sslmode=require to \
+             encrypt without verification"
         }
         text if text.contains("does not support TLS") => {
-            "switch ssl on in the server or, in a network that you trust, add sslmode=disable to the URL"
+            "enable ssl on the server or, on a trusted network, add sslmode=disable to the URL"
         }
-        text if text.contains("password missing") => "write postgres://USER:PASSWORD@HOST/DATABASE",
-        text if text.contains("channel binding") => "take channel_binding out of the URL",
+        text if text.contains("password missing") => "use postgres://USER:PASSWORD@HOST/DATABASE",
+        text if text.contains("channel binding") => "remove channel_binding from the URL",
         text if text.contains("unsupported authentication") => {
-            "let the role in by password or certificate in pg_hba.conf"
+            "allow password or certificate authentication for the role in pg_hba.conf"
         }
         _ => return unavailable(text),
     };

@@ -114,8 +114,8 @@ impl Membership {
              WHERE id = 1 ORDER BY n";
         let rows = self.query(sql, &[seconds(GONE_AFTER)]).await?;
         let [row, _, _] = &rows[..] else {
-            let text =
-                "rows of vigilmon.leader or vigilmon.claim are missing; restore the whole schema";
+            let text = "rows are missing from vigilmon.leader or vigilmon.claim; restore the entire \
+                 schema";
             return Err(DatabaseError::Refused(text.to_owned()));
         };
         for (line, row) in rows.iter().enumerate() {
@@ -165,7 +165,7 @@ impl Membership {
             Int(newest),
         ];
         if !self.query(sql, &values).await?.is_empty() {
-            tracing::error!(%epoch, "the database has lost commits; agents send their last results again");
+            tracing::error!(%epoch, "the database has lost commits; agents will resend their recent results");
         }
         Ok(())
     }
@@ -258,7 +258,7 @@ impl Membership {
                     }
                     Err(error) => {
                         if pause != RETRY_AFTER {
-                            tracing::warn!(%error, "lease not renewed");
+                            tracing::warn!(%error, "cannot renew the lease");
                         }
                         pause = RETRY_AFTER;
                     }

@@ -52,7 +52,7 @@ pub(super) async fn prepare(connection: &mut Connection) -> Result<(), DatabaseE
         let remedies: Vec<&str> = missing.iter().map(|row| row.text("remedy")).collect();
         let remedies = remedies.join("\n  ");
         return Err(DatabaseError::Refused(format!(
-            "this role lacks rights in the schema vigilmon; run:\n  {remedies}"
+            "this role is missing privileges in the vigilmon schema; run:\n  {remedies}"
         )));
     }
     connection.query(CREATE, &[], TIMEOUT).await.map(drop)

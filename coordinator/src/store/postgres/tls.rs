@@ -76,7 +76,7 @@ impl Files {
             Err(error) => problems.add(
                 place,
                 format!("sslrootcert: {error}"),
-                "give the PEM file of the authority that signed the database's certificate",
+                "specify the PEM file of the CA that signed the database's certificate",
             ),
         }
         match (cert, key) {
@@ -89,7 +89,7 @@ impl Files {
                     error.remedy(),
                 ),
             },
-            _ => problems.add(place, "has one of sslcert and sslkey", "give both"),
+            _ => problems.add(place, "has only one of sslcert and sslkey", "specify both"),
         }
         files
     }

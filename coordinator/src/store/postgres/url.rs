@@ -16,7 +16,7 @@ use super::tls::{self, Demand, Tls};
 
 const PORT: u16 = 5432;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const SHAPE: &str = "write postgres://USER:PASSWORD@HOST:PORT/DATABASE";
+const SHAPE: &str = "use postgres://USER:PASSWORD@HOST:PORT/DATABASE";
 
 /// The parameters, each with the words that it takes; none: any text.
 const PARAMETERS: [(&str, &[&str]); 15] = [
@@ -79,11 +79,7 @@ impl DatabaseUrl {
         let text = text.trim().trim_matches(['"', '\'']);
         let (scheme, rest) = text.split_once("://").unwrap_or_default();
         if !["postgres", "postgresql"].contains(&scheme.to_ascii_lowercase().as_str()) {
-            problems.add(
-                place,
-                "begins with neither postgres:// nor postgresql://",
-                SHAPE,
-            );
+            problems.add(place, "must start with postgres:// or postgresql://", SHAPE);
             return Err(problems);
         }
         let (credentials, rest) = split_credentials(rest);
@@ -105,8 +101,8 @@ impl DatabaseUrl {
         {
             problems.add(
                 place,
-                "has password= within another part",
-                "write ? before the first parameter, and & between them",
+                "has password= inside another part of the URL",
+                "put ? before the first parameter and & between parameters",
             );
             return Err(problems);
         }
@@ -142,8 +138,8 @@ impl DatabaseUrl {
             Some(Err(_)) => {
                 problems.add(
                     place,
-                    "connect_timeout is no number of seconds",
-                    "write connect_timeout=10",
+                    "connect_timeout is not a valid number of seconds",
+                    "use a value such as connect_timeout=10",
                 );
                 CONNECT_TIMEOUT
             }
@@ -198,7 +194,7 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
             problems.add(
                 place,
                 "has a parameter without a value",
-                "write NAME=VALUE, and %26 for & in a value",
+                "use NAME=VALUE, and encode & in a value as %26",
             );
             continue;
         };
@@ -206,8 +202,8 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
             let known = PARAMETERS.map(|(name, _)| name).join(", ");
             problems.add(
                 place,
-                format!("parameter `{name}` is not known"),
-                format!("leave it out; known are {known}"),
+                format!("unknown parameter `{name}`"),
+                format!("remove it; the supported parameters are {known}"),
             );
             continue;
         };
@@ -222,7 +218,7 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
             let more = if word.len() < value.len() { "…" } else { "" };
             problems.add(
                 place,
-                format!("`{word}{more}` is no value of {name}"),
+                format!("`{word}{more}` is not a valid value for {name}"),
                 format!("use one of {}", words.join(", ")),
             );
         }
@@ -245,12 +241,12 @@ fn host_and_port(text: &str, default_port: &str) -> Result<(String, u16), &'stat
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
     if !(is_name || host.starts_with('/') || host.parse::<IpAddr>().is_ok()) {
-        return Err("has a host that is neither a name, an address nor the folder of a socket");
+        return Err("has a host that is not a hostname, IP address or socket directory");
     }
     match port.parse() {
         _ if port.is_empty() => Ok((host.to_owned(), PORT)),
         Ok(port @ 1..) => Ok((host.to_owned(), port)),
-        _ => Err("has a port that is no number from 1 to 65535"),
+        _ => Err("has a port that is not a number from 1 to 65535"),
     }
 }
 

@@ -68,7 +68,7 @@ impl Stored for Channel {
     }
 
     fn from_message(m: pb::Channel) -> Result<Self, Invalid> {
-        let kind = match required(m.kind, "kind that this version knows")? {
+        let kind = match required(m.kind, "type that this version supports")? {
             Kind::Webhook(webhook) => ChannelKind::Webhook {
                 shown: webhook.shown,
                 url: Sealed(webhook.sealed_url.into()),
@@ -149,7 +149,7 @@ fn post(service: &str, post: Post) -> Result<ChannelKind, Invalid> {
     let url = Some(post.sealed_url).filter(|url| !url.is_empty());
     let url = url.map(|url| (URL.to_owned(), StoredValue::Secret(Sealed(url.into()))));
     Ok(ChannelKind::Post {
-        service: required(Service::named(service), "kind that this version knows")?,
+        service: required(Service::named(service), "type that this version supports")?,
         shown: post.shown,
         settings: post.settings.into_iter().map(setting).chain(url).collect(),
     })

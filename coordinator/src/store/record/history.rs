@@ -13,7 +13,7 @@ use crate::store::{
 
 impl Stored for HistoryRecord {
     type Message = pb::Record;
-    const NAME: &'static str = "record for the history";
+    const NAME: &'static str = "history record";
 
     fn to_message(&self) -> pb::Record {
         let record = match self {
@@ -29,13 +29,15 @@ impl Stored for HistoryRecord {
     }
 
     fn from_message(m: pb::Record) -> Result<Self, Invalid> {
-        Ok(match required(m.record, "kind that this version knows")? {
-            Record::Audit(m) => Self::Audit(AuditEntry::from_message(m)?),
-            Record::Delivery(m) => Self::Delivery(DeliveryRecord::from_message(m)?),
-            Record::Span(m) => Self::Span(AssignmentSpan::from_message(m)?),
-            Record::Incident(m) => Self::Incident(Box::new(Stored::from_message(m)?)),
-            Record::Event(m) => Self::Event(EventRecord::from_message(m)?),
-        })
+        Ok(
+            match required(m.record, "type that this version supports")? {
+                Record::Audit(m) => Self::Audit(AuditEntry::from_message(m)?),
+                Record::Delivery(m) => Self::Delivery(DeliveryRecord::from_message(m)?),
+                Record::Span(m) => Self::Span(AssignmentSpan::from_message(m)?),
+                Record::Incident(m) => Self::Incident(Box::new(Stored::from_message(m)?)),
+                Record::Event(m) => Self::Event(EventRecord::from_message(m)?),
+            },
+        )
     }
 }
 
@@ -136,7 +138,8 @@ impl Stored for DeliveryRecord {
             attempt: m.attempt,
             at: time(m.at_ms),
             took: Duration::from_micros(m.took_us),
-            result: result.ok_or_else(|| Invalid(format!("`{}` is no result", m.result)))?,
+            result: result
+                .ok_or_else(|| Invalid(format!("`{}` is not a valid delivery result", m.result)))?,
             detail: m.detail,
             subject: m.subject,
             message: m.message.map(kept_from_message).transpose()?,

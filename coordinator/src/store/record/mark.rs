@@ -30,7 +30,7 @@ impl Stored for Mark {
             (None, None) => Marked::Running,
             (Some(monitor), None) => Marked::Unjudged(monitor),
             (Some(monitor), Some(incident)) => Marked::Down(monitor, incident),
-            (None, Some(_)) => return Err(Invalid::new("its incident is about nothing")),
+            (None, Some(_)) => return Err(Invalid::new("it has an incident but no monitor")),
         };
         Ok(Self {
             what,

@@ -82,7 +82,7 @@ pub(super) fn unframe<M: Message + Default>(bytes: &[u8]) -> Result<M, Invalid> 
 fn versioned(bytes: &[u8]) -> Result<&[u8], Invalid> {
     match bytes.split_first() {
         Some((&VERSION, rest)) => Ok(rest),
-        Some((version, _)) => Err(Invalid(format!("it has version {version}"))),
+        Some((version, _)) => Err(Invalid(format!("unsupported record version {version}"))),
         None => Err(Invalid("it is empty".to_owned())),
     }
 }
@@ -92,7 +92,7 @@ fn id<I>(bytes: &[u8], make: fn([u8; 16]) -> I) -> Result<I, Invalid> {
     let bytes = <[u8; 16]>::try_from(bytes);
     bytes
         .map(make)
-        .map_err(|_| Invalid::new("an id has not 16 bytes"))
+        .map_err(|_| Invalid::new("an ID is not 16 bytes long"))
 }
 
 /// An id's 16 bytes.
@@ -104,7 +104,7 @@ fn raw(id: &[u8; 16]) -> Bytes {
 fn digest(bytes: &[u8]) -> Result<[u8; 32], Invalid> {
     bytes
         .try_into()
-        .map_err(|_| Invalid::new("a digest has not 32 bytes"))
+        .map_err(|_| Invalid::new("a digest is not 32 bytes long"))
 }
 
 /// A monitor's id as two numbers.
@@ -129,11 +129,11 @@ fn millis(time: Option<Time>) -> Option<i64> {
 }
 
 fn name(text: &str) -> Result<Name, Invalid> {
-    Name::parse(text).map_err(|e| Invalid(format!("`{text}` is no name: {e}")))
+    Name::parse(text).map_err(|e| Invalid(format!("`{text}` is not a valid name: {e}")))
 }
 
 fn region(text: &str) -> Result<Region, Invalid> {
-    Region::parse(text).map_err(|e| Invalid(format!("`{text}` is no region: {e}")))
+    Region::parse(text).map_err(|e| Invalid(format!("`{text}` is not a valid region name: {e}")))
 }
 
 /// A word of the interfaces.

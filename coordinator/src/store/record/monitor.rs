@@ -99,7 +99,7 @@ fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
     let channel = |c: &bytes::Bytes| Ok(id(c, ChannelId::from_bytes)?.to_string());
     let draft = MonitorDraft {
         name: Some(name.to_owned()),
-        kind: Some(required(kind, "kind that this version knows")?),
+        kind: Some(required(kind, "type that this version supports")?),
         every: Some(Duration::from_millis(m.interval_ms)),
         timeout: Some(Duration::from_millis(m.timeout_ms)),
         regions: Some(m.regions),
@@ -179,7 +179,7 @@ fn warned(
             id: id(&slow.id, WarningId::from_bytes)?,
             seq: slow.seq,
             since: time(slow.since_ms),
-            severity: severity.map_err(|_| Invalid("it is no severity".to_owned()))?,
+            severity: severity.map_err(|_| Invalid("its severity is invalid".to_owned()))?,
             told: told.collect::<Result<_, _>>()?,
         })
     });

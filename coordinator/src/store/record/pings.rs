@@ -67,7 +67,7 @@ impl Stored for Ping {
                 1 => Method::Head,
                 2 => Method::Post,
                 3 => Method::Put,
-                other => return Err(Invalid(format!("{other} is no method"))),
+                other => return Err(Invalid(format!("{other} is not a valid method"))),
             },
             from: address(&m.from)?,
             agent: m.agent.into(),
@@ -86,7 +86,7 @@ fn address(bytes: &[u8]) -> Result<Option<IpAddr>, Invalid> {
     }
     let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
     let address = v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
-    let address = address.map_err(|_| Invalid::new("an address has neither 4 nor 16 bytes"));
+    let address = address.map_err(|_| Invalid::new("an IP address is not 4 or 16 bytes long"));
     address.map(Some)
 }
 
@@ -111,7 +111,7 @@ pub(super) fn signal(code: u32) -> Result<Signal, Invalid> {
         exit => {
             let code = u8::try_from(exit - EXIT);
             code.map(Signal::Exit)
-                .map_err(|_| Invalid(format!("{exit} is no signal")))
+                .map_err(|_| Invalid(format!("{exit} is not a valid signal")))
         }
     }
 }
@@ -177,7 +177,10 @@ mod tests {
             assert_eq!(signal_code(expected), code);
             assert_eq!(signal(code).unwrap(), expected);
         }
-        assert_eq!(signal(260).unwrap_err().to_string(), "260 is no signal");
+        assert_eq!(
+            signal(260).unwrap_err().to_string(),
+            "260 is not a valid signal"
+        );
         assert!(signal(u32::MAX).is_err());
     }
 }

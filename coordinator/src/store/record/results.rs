@@ -244,7 +244,7 @@ impl<'a, T: Copy> Column<'a, T> {
         } else {
             let len = values.len();
             Err(Invalid(format!(
-                "a column of {count} results has {len} values"
+                "a result column has length {len}, expected {count}"
             )))
         }
     }
@@ -397,7 +397,7 @@ fn outcome(code: u32, because: Option<pb::Reason>) -> Result<Outcome, Invalid> {
         1 => Ok(Outcome::Degraded(because()?)),
         2 => Ok(Outcome::Down(because()?)),
         3 => Ok(Outcome::Inconclusive(because()?)),
-        _ => Err(Invalid(format!("{code} is no outcome"))),
+        _ => Err(Invalid(format!("{code} is not a valid outcome"))),
     }
 }
 
@@ -407,7 +407,7 @@ fn outcome_kind(code: u32) -> Result<OutcomeKind, Invalid> {
         1 => Ok(OutcomeKind::Degraded),
         2 => Ok(OutcomeKind::Down),
         3 => Ok(OutcomeKind::Inconclusive),
-        _ => Err(Invalid(format!("{code} is no outcome"))),
+        _ => Err(Invalid(format!("{code} is not a valid outcome"))),
     }
 }
 

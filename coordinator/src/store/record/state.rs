@@ -418,15 +418,15 @@ fn take(
         }
         Table::Durable => {
             let (id, durable, incident) =
-                monitor::durable(key, value).map_err(|e| unreadable("monitor's decisions", &e))?;
+                monitor::durable(key, value).map_err(|e| unreadable("monitor state", &e))?;
             open.monitors
                 .extend(incident.map(|incident| (id, incident)));
             state.durables.insert(id, durable);
         }
         Table::Heartbeat => put!(heartbeats, id),
         Table::HeartbeatDurable => {
-            let (id, durable, incident) = heartbeat::durable(key, value)
-                .map_err(|e| unreadable("heartbeat's decisions", &e))?;
+            let (id, durable, incident) =
+                heartbeat::durable(key, value).map_err(|e| unreadable("heartbeat state", &e))?;
             open.heartbeats
                 .extend(incident.map(|incident| (id, incident)));
             state.heartbeat_durables.insert(id, durable);

@@ -78,7 +78,7 @@ fn buckets_column(sketch: &Sketch) -> Vec<u64> {
 }
 
 fn sketch(column: &[u64]) -> Result<Sketch, Invalid> {
-    let refused = || Invalid::new("a sketch has a bucket that is none");
+    let refused = || Invalid::new("a latency histogram has an invalid bucket");
     let mut buckets = Vec::with_capacity(column.len());
     let mut next = 0_u64;
     for number in column {

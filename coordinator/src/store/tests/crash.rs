@@ -338,7 +338,10 @@ async fn a_full_disk_refuses_clearly_and_loses_nothing() {
     for refused in &said.refused[..5] {
         let folder = folder.path().canonicalize().unwrap();
         assert!(refused.contains(folder.to_str().unwrap()), "{refused}");
-        assert!(refused.contains("free or repair the disk"), "{refused}");
+        assert!(
+            refused.contains("free up space or repair the disk"),
+            "{refused}"
+        );
     }
     said.check(folder.path()).await;
 }
@@ -355,7 +358,10 @@ fn a_disk_that_is_full_from_the_start_is_said_to_be_no_damage() {
     child.wait().unwrap();
     let refused = said.refused.concat();
     assert!(refused.contains("cannot be opened"), "{refused}");
-    assert!(refused.contains("free or repair the disk"), "{refused}");
+    assert!(
+        refused.contains("free up space or repair the disk"),
+        "{refused}"
+    );
     // With room again it starts as if nothing had been.
     let data = DataDir::open(folder.path()).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread()

@@ -190,11 +190,14 @@ async fn refused_without(store: &str) -> String {
 async fn a_store_that_is_gone_is_missed() {
     let text = refused_without("state").await;
     assert!(
-        text.contains("it is gone, while the history is there"),
+        text.contains("it is missing, but the history store exists"),
         "{text}"
     );
     let text = refused_without("history").await;
-    assert!(text.contains("it ends at group 0, but had 20"), "{text}");
+    assert!(
+        text.contains("it ends at result group 0, expected 20"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -227,7 +230,7 @@ async fn an_older_copy_of_the_state_beside_a_newer_history_is_noticed() {
         Err(error) => error.to_string(),
     };
     assert!(
-        error.contains("it ends at commit 21, but had 22"),
+        error.contains("it ends at commit 21, expected 22"),
         "{error}"
     );
     assert!(error.contains("the newest backup is"), "{error}");
@@ -263,7 +266,7 @@ async fn a_history_that_lost_pings_is_noticed() {
             .err()
             .unwrap()
             .to_string();
-        let says = format!("it ends at ping 0, but had {had}");
+        let says = format!("it ends at ping 0, expected {had}");
         assert!(error.contains(&says), "{error}");
     }
 }

@@ -74,7 +74,7 @@ fn a_folder_of_another_layout_is_refused() {
     fs::write(folder.path().join("vigilmon.format"), "2\n").unwrap();
     let text = DataDir::open(folder.path()).unwrap_err().to_string();
     assert!(
-        text.contains("has layout 2, this version knows 1"),
+        text.contains("has layout 2, but this version supports 1"),
         "{text}"
     );
 }

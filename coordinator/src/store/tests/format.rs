@@ -33,6 +33,6 @@ fn the_format_has_the_messages_that_it_had() {
     assert_eq!(
         (FORMAT, digest),
         (4, 4_743_681_846_831_621_906),
-        "stored messages changed: raise FORMAT, and list it in docs/operations/backup-and-restore.md"
+        "stored messages changed: raise FORMAT, and list it in docs/operations/upgrading.md"
     );
 }

@@ -254,7 +254,7 @@ fn heartbeats_and_pings_of_another_version_are_refused_by_name() {
         record[0] = 2;
         record
     };
-    let version = "it has version 2";
+    let version = "unsupported record version 2";
     let heartbeat = of_another(record::encode(&samples::heartbeat(1)));
     let refused = record::decode::<Heartbeat>(&heartbeat).unwrap_err();
     assert_eq!(refused.to_string(), version);
@@ -296,7 +296,7 @@ fn a_record_of_another_version_is_refused_by_name() {
     let mut bytes = record::encode(&samples::audit(1));
     bytes[0] = 2;
     let refused = record::decode::<AuditEntry>(&bytes).unwrap_err();
-    assert_eq!(refused.to_string(), "it has version 2");
+    assert_eq!(refused.to_string(), "unsupported record version 2");
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn denied_addresses_are_left_out_and_refused_when_nothing_else_is_there() {
     assert_eq!(reason.code, ReasonCode::AddressDenied);
     assert_eq!(
         reason.text,
-        "10.0.0.1 is a private address, which this agent may not reach"
+        "10.0.0.1 is a private address, which this agent is not allowed to connect to"
     );
     assert!(denied.hint.contains("--allow-net 10.0.0.1/32"));
 }

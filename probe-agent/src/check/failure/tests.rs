@@ -40,7 +40,7 @@ fn want_of_descriptors_or_memory_is_ours_wherever_it_strikes() {
     ] {
         let error = io::Error::from_raw_os_error(errno);
         let connecting = connect(&error, target(), &Only::default());
-        for failure in [connecting, broken(&error, "before an answer")] {
+        for failure in [connecting, broken(&error, "before a response was received")] {
             assert_eq!(reason(&failure), (false, code), "{errno}");
             assert!(!failure.hint.is_empty());
         }

@@ -114,7 +114,7 @@ impl System {
         if let Ok(read) = read {
             info!(
                 servers = read.servers.len(),
-                "the system's name configuration changed"
+                "system DNS configuration changed"
             );
             let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
             *current = Arc::new(read);
@@ -173,13 +173,13 @@ impl Names {
         let servers: Vec<TokioResolver> = ips
             .filter_map(|ip| {
                 let built = server(ip, source, conf.edns0);
-                let refused = |error: &NetError| warn!(%ip, %error, "a name server cannot be used");
+                let refused = |error: &NetError| warn!(%ip, %error, "cannot use DNS server");
                 built.inspect_err(refused).ok()
             })
             .collect();
         if servers.is_empty() {
             let path = source.resolv_conf.display();
-            warn!(%path, "no name server is configured; names will not resolve");
+            warn!(%path, "no DNS server is configured, hostnames will not resolve");
         }
         let mut search: Vec<Name> = Vec::new();
         let domains = conf.get_last_search_or_domain().map(ToOwned::to_owned);

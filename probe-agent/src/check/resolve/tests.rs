@@ -323,7 +323,10 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
         let checked = checker.check(&spec, timeout).await;
         let (code, text) = support::ours(&checked);
         assert_eq!(code, ReasonCode::AgentResolver, "{timeout:?}");
-        assert_eq!(text, "the agent's resolver does not answer", "{timeout:?}");
+        assert_eq!(
+            text, "the agent's DNS resolver did not respond",
+            "{timeout:?}"
+        );
         let took = clock::by_timers() - begun;
         assert!(took < timeout - timeout / 20, "{took:?} of {timeout:?}");
     }

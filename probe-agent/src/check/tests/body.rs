@@ -63,7 +63,7 @@ async fn what_is_in_an_unknown_encoding_is_not_searched() {
             down(&checked),
             (
                 ReasonCode::HttpProtocol,
-                "the body is encoded as `br`, which is not read"
+                "unsupported content encoding `br`"
             )
         );
         let hint = checked.observation.unwrap().hint;

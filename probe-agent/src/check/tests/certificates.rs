@@ -40,7 +40,7 @@ async fn a_self_signed_certificate_is_untrusted_unless_it_is_in_the_trust_store(
         down(&checked),
         (
             ReasonCode::TlsUntrusted,
-            "certificate is self-signed: no authority vouches for it"
+            "certificate is self-signed and not trusted"
         )
     );
     let hint = checked.observation.unwrap().hint;
@@ -95,8 +95,8 @@ async fn a_missing_intermediate_is_named() {
     assert_eq!(code, ReasonCode::TlsUntrusted);
     assert_eq!(
         text,
-        "certificate is of no trusted authority: Example Intermediate R3 is a private root, or an \
-         intermediate that the server does not send"
+        "certificate is not trusted: Example Intermediate R3 is a private root CA or an \
+         intermediate CA that the server does not send"
     );
     assert!(checked.observation.unwrap().hint.contains("fullchain.pem"));
 }
@@ -259,7 +259,7 @@ async fn a_server_without_the_key_of_its_certificate_is_refused_also_by_an_insec
             down(&checked),
             (
                 ReasonCode::TlsHandshake,
-                "the server does not hold the key of its certificate"
+                "the server's private key does not match its certificate"
             )
         );
     }
@@ -293,7 +293,7 @@ async fn a_server_that_wants_a_certificate_of_its_clients_is_said_so() {
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::TlsHandshake, "{version:?}: {text}");
         assert!(
-            text.contains("wants a certificate of its clients"),
+            text.contains("requires a trusted client certificate"),
             "{text}"
         );
     }

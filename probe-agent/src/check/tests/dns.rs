@@ -146,7 +146,7 @@ async fn an_answer_that_cannot_be_read_is_a_failure_of_its_server() {
         vec![answer]
     });
     let checked = ask(server).await;
-    let text = format!("{server} sent an answer that cannot be read");
+    let text = format!("{server} sent a malformed DNS response");
     assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
 
     let server = name_server(|question, over| match over {
@@ -154,7 +154,7 @@ async fn an_answer_that_cannot_be_read_is_a_failure_of_its_server() {
         Over::Tcp => vec![],
     });
     let checked = ask(server).await;
-    let text = format!("{server} closed the connection before its answer was whole");
+    let text = format!("{server} closed the connection before the response was complete");
     assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
 }
 
@@ -220,7 +220,7 @@ async fn silence_is_down_of_a_named_server_and_inconclusive_of_the_systems() {
     let (code, text) = ours(&systems);
     assert_eq!(code, ReasonCode::AgentResolver);
     assert!(
-        text.starts_with("the agent's resolver does not answer: timeout after 300ms"),
+        text.starts_with("the agent's DNS resolver did not respond: timeout after 300ms"),
         "{text}"
     );
 }

@@ -49,7 +49,7 @@ async fn a_connection_closed_without_an_answer_is_said_so() {
         down(&checked),
         (
             ReasonCode::HttpProtocol,
-            "connection closed before an answer"
+            "connection closed before a response was received"
         )
     );
 }
@@ -63,7 +63,10 @@ async fn a_connection_that_is_reset_is_said_so() {
     let checked = get(address).await;
     assert_eq!(
         down(&checked),
-        (ReasonCode::TcpReset, "connection reset before an answer")
+        (
+            ReasonCode::TcpReset,
+            "connection reset before a response was received"
+        )
     );
 }
 
@@ -77,7 +80,7 @@ async fn a_server_that_never_answers_times_out_in_that_phase() {
         down(&checked),
         (
             ReasonCode::Timeout,
-            "timeout after 2s waiting for the first byte of the answer"
+            "timeout after 2s waiting for the first byte of the response"
         )
     );
     assert!(checked.phases.connect.is_some() && checked.phases.first_byte.is_none());
@@ -240,7 +243,7 @@ async fn a_check_during_which_the_agent_stood_still_blames_nobody() {
             panic!("{checked:?}");
         };
         assert_eq!(reason.code, ReasonCode::AgentOverload);
-        assert!(reason.text.starts_with("the agent stood still for "));
+        assert!(reason.text.starts_with("the agent stalled for "));
     }
 }
 
@@ -252,7 +255,10 @@ async fn a_tls_server_that_says_nothing_times_out_in_the_handshake() {
     let (checked, _) = check_within(&format!("https://{address}/"), SHORT).await;
     assert_eq!(
         down(&checked),
-        (ReasonCode::Timeout, "timeout after 2s in the TLS handshake")
+        (
+            ReasonCode::Timeout,
+            "timeout after 2s during the TLS handshake"
+        )
     );
 }
 
@@ -313,7 +319,7 @@ async fn header_sections_are_read_up_to_their_bound() {
         down(&get(endless).await),
         (
             ReasonCode::HttpHeadersTooLarge,
-            "the header section is larger than 64 KiB"
+            "the response headers are larger than 64 KiB"
         )
     );
     let lines = |count: usize| {
@@ -330,7 +336,7 @@ async fn header_sections_are_read_up_to_their_bound() {
             down(&get(more).await),
             (
                 ReasonCode::HttpHeadersTooLarge,
-                "the header section has more than 500 lines"
+                "the response headers have more than 500 lines"
             )
         );
     }

@@ -64,7 +64,7 @@ async fn only_serving_is_up_and_each_other_answer_says_what_to_do() {
         (
             address,
             "shop.v1.Till",
-            "does not know shop.v1.Till",
+            "does not recognize shop.v1.Till",
             "--service",
         ),
         (without, "", "no health service", "--tcp"),
@@ -127,26 +127,26 @@ async fn answers_that_break_the_rules_are_down_in_words() {
             &[0, 255, 255, 255, 255, 8, 1][..],
             ok,
             ReasonCode::HttpProtocol,
-            "announced",
+            "declared message length",
         ),
         (
             &[0, 0, 0, 0, 9, 8, 1][..],
             ok,
             ReasonCode::HttpProtocol,
-            "9 bytes are announced, 2 came",
+            "declared message length is 9, received 2",
         ),
         (
             &[1, 0, 0, 0, 2, 8, 1][..],
             ok,
             ReasonCode::HttpProtocol,
-            "announced",
+            "declared message length",
         ),
         (&[0, 0][..], ok, ReasonCode::HttpProtocol, "no message"),
         (
             &[0, 0, 0, 0, 2, 255, 255][..],
             ok,
             ReasonCode::HttpProtocol,
-            "breaks the rules",
+            "invalid gRPC response",
         ),
         (
             serving,
@@ -213,5 +213,5 @@ async fn tls_to_a_plain_server_hints_at_the_flag() {
     let checked = checker().check(&spec_of(draft), AMPLE).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsHandshake);
     let hint = checked.observation.unwrap().hint;
-    assert_eq!(hint, "if the server speaks no TLS, use --over-tls=false");
+    assert_eq!(hint, "if the server does not use TLS, set --over-tls=false");
 }

@@ -31,7 +31,7 @@ async fn a_wrong_status_is_down_with_its_name_and_the_beginning_of_the_body() {
     assert_eq!(seen.status_code, Some(503));
     assert_eq!(seen.body_excerpt, body);
     assert_eq!(seen.address, address.to_string());
-    assert_eq!(seen.assertions, ["status 2xx: failed, was 503"]);
+    assert_eq!(seen.assertions, ["status 2xx: failed, got 503"]);
 }
 
 #[tokio::test]

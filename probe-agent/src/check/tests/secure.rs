@@ -145,7 +145,7 @@ async fn certificates_are_refused_for_what_is_wrong_with_them() {
         (
             stranger,
             ReasonCode::TlsUntrusted,
-            "certificate is not signed by the Example Authority that the agent trusts",
+            "certificate signature does not match the trusted CA Example Authority",
         ),
     ];
     for (identity, code, text) in cases {
@@ -194,7 +194,7 @@ async fn a_server_without_tls_fails_the_handshake() {
         matches!(code, ReasonCode::TlsHandshake | ReasonCode::TcpReset),
         "{text}"
     );
-    assert!(text.ends_with("in the TLS handshake"), "{text}");
+    assert!(text.ends_with("during the TLS handshake"), "{text}");
 }
 
 #[tokio::test]

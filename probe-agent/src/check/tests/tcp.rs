@@ -76,7 +76,7 @@ async fn an_answer_without_the_text_is_down_and_shown() {
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpExpect);
     let said =
-        r"no `220 ` in the answer `421 Too many connections\r\n` before the connection closed";
+        r"`220 ` not found before the connection closed; received `421 Too many connections\r\n`";
     assert_eq!(text, said);
     let seen = checked.observation.unwrap();
     assert_eq!(seen.body_excerpt, "421 Too many connections\r\n");
@@ -85,7 +85,7 @@ async fn an_answer_without_the_text_is_down_and_shown() {
     let checked = ask(expecting(mute, "", "220 "), AMPLE).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpExpect);
-    assert!(text.contains("without an answer"), "{text}");
+    assert!(text.contains("without a response"), "{text}");
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn only_silence_brings_the_hint_of_a_missing_line_end() {
         let _ = stream.read_to_end(&mut Vec::new());
     });
     let spec = spec_of(expecting(silent, "PING", "+PONG"));
-    let hints = |checked: Checked| checked.observation.unwrap().hint.contains("end of a line");
+    let hints = |checked: Checked| checked.observation.unwrap().hint.contains("line ending");
     assert!(hints(checker().check(&spec, SHORT).await));
     let strict = checker_of(AddressPolicy::default(), Vec::new());
     assert!(!hints(strict.check(&spec, SHORT).await));

@@ -78,7 +78,7 @@ pub(super) fn shown(name: &X509Name<'_>) -> String {
         shown.push('…');
     }
     if shown.is_empty() {
-        shown.push_str("an authority without a name");
+        shown.push_str("an unnamed CA");
     }
     shown
 }

@@ -106,5 +106,5 @@ fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, rustls::Error
 }
 
 fn unreadable(_: pem::Error) -> rustls::Error {
-    rustls::Error::General("their PEM cannot be read".to_owned())
+    rustls::Error::General("invalid PEM data".to_owned())
 }

@@ -17,13 +17,13 @@ use super::certificate::{read, short_key, shown, time, validity};
 use crate::check::failure::{self, Failure};
 
 /// What switches the verification off.
-const TAKE_ANY: &str = "--insecure takes the certificate as it is";
+const TAKE_ANY: &str = "to skip verification, use --insecure";
 /// What a server must speak.
-const MODERN: &str = "let the server speak TLS 1.2 or 1.3, with ECDHE and AES-GCM or ChaCha20";
+const MODERN: &str = "enable TLS 1.2 or 1.3 on the server, with ECDHE and AES-GCM or ChaCha20";
 
 /// What to do about a server that may speak TLS only after a word without it.
-pub(in crate::check) const PLAIN_FIRST: &str = "if this port begins without TLS (STARTTLS), watch the server's port for TLS, such as 465 or \
-                           993";
+pub(in crate::check) const PLAIN_FIRST: &str = "if this port uses STARTTLS, monitor the server's \
+    implicit TLS port, such as 465 or 993";
 
 /// The outcome of a handshake that failed. `sent` are the certificates of the server.
 pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>]) -> Failure {
@@ -32,9 +32,9 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
     let Some(inner) = inner else {
         if error.kind() == io::ErrorKind::UnexpectedEof {
-            return handshake("connection closed in the TLS handshake").with_hint(PLAIN_FIRST);
+            return handshake("connection closed during the TLS handshake").with_hint(PLAIN_FIRST);
         }
-        return failure::broken(error, "in the TLS handshake");
+        return failure::broken(error, "during the TLS handshake");
     };
     if let Some(failure) = wants_certificate(error) {
         return failure;
@@ -42,7 +42,7 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
     match inner {
         rustls::Error::InvalidCertificate(error) => certificate(error, host, sent),
         rustls::Error::InvalidMessage(_) => {
-            handshake("the answer is not TLS").with_hint(PLAIN_FIRST)
+            handshake("the server did not respond with TLS").with_hint(PLAIN_FIRST)
         }
         // After its certificate came, ciphers are settled: what is missing is ours.
         rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) if !sent.is_empty() => {
@@ -54,11 +54,11 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
             | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
         ) => old_version(),
         rustls::Error::PeerIncompatible(_) | rustls::Error::PeerMisbehaved(_) => {
-            handshake("the server does not keep to the rules of TLS 1.2 and 1.3").with_hint(MODERN)
+            handshake("the server does not comply with TLS 1.2 or 1.3").with_hint(MODERN)
         }
         // Written by us, in words.
         rustls::Error::General(text) => handshake(text.as_str())
-            .with_hint("let the server load the certificate and the key that belong together"),
+            .with_hint("configure the server with a matching certificate and private key"),
         other => handshake(format!("the TLS handshake failed: {other}")),
     }
 }
@@ -84,18 +84,18 @@ pub(in crate::check) fn wants_certificate(error: &io::Error) -> Option<Failure> 
 }
 
 fn no_client_certificate() -> Failure {
-    handshake("the server wants a certificate of its clients that it trusts").with_hint(
-        "give the check one of an authority that the server knows, by --client-cert and \
-         --client-key, or watch a port that wants none",
+    handshake("the server requires a trusted client certificate").with_hint(
+        "set --client-cert and --client-key to a certificate that the server trusts, or monitor \
+         a port that does not require mTLS",
     )
 }
 
 /// The server took a look at the certificate of the check.
 fn refused_client(why: &str) -> Failure {
     handshake(format!(
-        "the server refuses the check's own certificate: it {why}"
+        "the server rejected the client certificate because it {why}"
     ))
-    .with_hint("give a new one by --client-cert and --client-key")
+    .with_hint("specify a new certificate with --client-cert and --client-key")
 }
 
 fn handshake(text: impl Into<String>) -> Failure {
@@ -103,8 +103,7 @@ fn handshake(text: impl Into<String>) -> Failure {
 }
 
 fn old_version() -> Failure {
-    handshake("the server speaks only versions of TLS that browsers refuse (1.1 or older)")
-        .with_hint(MODERN)
+    handshake("the server supports only TLS 1.1 or older, which browsers reject").with_hint(MODERN)
 }
 
 /// What the server said when it ended the handshake.
@@ -114,20 +113,20 @@ fn alerted(alert: AlertDescription, host: &str) -> Failure {
         // Servers say the same for a name that they do not know and for want of a common cipher.
         AlertDescription::HandshakeFailure | AlertDescription::InsufficientSecurity => {
             let text = format!(
-                "the server refused the TLS handshake: it has only outdated ciphers, or no \
+                "the server rejected the TLS handshake: it has only outdated ciphers or no \
                  certificate for {host}"
             );
             handshake(text).with_hint(MODERN)
         }
-        AlertDescription::UnrecognisedName => {
-            handshake(format!("the server knows no site of the name {host}"))
-                .with_hint("use the name of the site in the URL; --connect-to picks the address")
-        }
+        AlertDescription::UnrecognisedName => handshake(format!(
+            "the server does not recognize the name {host} (SNI)"
+        ))
+        .with_hint("use the site's hostname in the URL, and select the address with --connect-to"),
         AlertDescription::InternalError => {
-            handshake("the server met an error of its own in the TLS handshake")
-                .with_hint("its log says which")
+            handshake("the server reported an internal error during the TLS handshake")
+                .with_hint("check the server's logs")
         }
-        other => handshake(format!("the server ended the TLS handshake: {other:?}")),
+        other => handshake(format!("the server aborted the TLS handshake: {other:?}")),
     }
 }
 
@@ -146,7 +145,7 @@ fn certificate(error: &CertificateError, host: &str, sent: &[CertificateDer<'_>]
             let names = presented.iter().take(3).map(|name| plain_name(name));
             let names = names.collect::<Vec<_>>().join(", ");
             let names = if names.is_empty() {
-                "no name".to_owned()
+                "no hostname".to_owned()
             } else {
                 names
             };
@@ -154,12 +153,12 @@ fn certificate(error: &CertificateError, host: &str, sent: &[CertificateDer<'_>]
             Failure::down(ReasonCode::TlsWrongHost, text)
         }
         CertificateError::NotValidForName => {
-            let text = format!("certificate is not for {host}");
+            let text = format!("certificate is not valid for {host}");
             Failure::down(ReasonCode::TlsWrongHost, text)
         }
         other => match leaf.and_then(read) {
             Some(leaf) => untrusted(other, &leaf, sent.get(1..).unwrap_or_default()),
-            None => handshake("certificate cannot be read").with_hint(TAKE_ANY),
+            None => handshake("certificate cannot be parsed").with_hint(TAKE_ANY),
         },
     }
 }
@@ -169,7 +168,7 @@ fn expired(at: Option<Time>, own: Option<Validity>) -> Failure {
     let is_own = at.is_none() || at == own.map(|own| own.not_after);
     let text = match is_own {
         true => format!("certificate expired{on}"),
-        false => format!("the certificate of an authority that the server sends expired{on}"),
+        false => format!("a CA certificate in the server's chain expired{on}"),
     };
     Failure::down(ReasonCode::TlsExpired, text)
 }
@@ -190,15 +189,18 @@ fn untrusted(
         Failure::down(ReasonCode::TlsUntrusted, text).with_hint(format!("{hint}; {TAKE_ANY}"))
     };
     if leaf.version() != X509Version::V3 {
-        let text = "certificate is of an outdated version of X.509, which names no host";
-        return untrusted(text.to_owned(), "have a new one made");
+        let text = "certificate uses an outdated version of X.509 that cannot list hostnames";
+        return untrusted(text.to_owned(), "obtain a new certificate");
     }
     if let Some(bits) = short_key(leaf) {
-        let text = format!("certificate has a key of {bits} bits, which is too short");
-        return untrusted(text, "have a new one made with at least 2048 bits");
+        let text = format!("certificate key is too short ({bits} bits)");
+        return untrusted(
+            text,
+            "obtain a certificate with a key of at least 2048 bits",
+        );
     }
     if leaf.issuer() == leaf.subject() {
-        let text = "certificate is self-signed: no authority vouches for it";
+        let text = "certificate is self-signed and not trusted";
         return untrusted(text.to_owned(), "trust it with --tls-ca FILE");
     }
     match error {
@@ -206,39 +208,46 @@ fn untrusted(
         // An authority of a trusted one's name but not its key is a stranger as well.
         CertificateError::BadSignature => {
             let issuer = shown(leaf.issuer());
-            let text = format!("certificate is not signed by the {issuer} that the agent trusts");
-            return untrusted(text, "have it issued by a known authority");
+            let text = format!("certificate signature does not match the trusted CA {issuer}");
+            return untrusted(text, "obtain a certificate from a trusted CA");
         }
         CertificateError::Revoked => {
-            return untrusted("certificate was revoked".to_owned(), "have a new one made");
+            return untrusted(
+                "certificate was revoked".to_owned(),
+                "obtain a new certificate",
+            );
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            let text = "certificate is not meant for servers".to_owned();
-            return untrusted(text, "have one issued for server authentication");
+            let text = "certificate is not valid for server authentication".to_owned();
+            return untrusted(text, "obtain a server certificate");
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. } => {
-            let text = "certificate is signed by an outdated method such as SHA-1".to_owned();
-            return untrusted(text, "have a new one made");
+            let text = "certificate uses an outdated signature algorithm, such as SHA-1".to_owned();
+            return untrusted(text, "obtain a new certificate");
         }
         _ if leaf.is_ca() => {
-            let text = "certificate is that of an authority, not of a server".to_owned();
-            return untrusted(text, "have one issued for the server");
+            let text = "certificate is a CA certificate, not a server certificate".to_owned();
+            return untrusted(text, "obtain a server certificate");
         }
-        other => return untrusted(format!("certificate is not trusted: {other}"), "renew it"),
+        other => {
+            return untrusted(
+                format!("certificate is not trusted: {other}"),
+                "renew the certificate",
+            );
+        }
     }
     match last_issuer(leaf, others) {
         Issuer::Sent(root) => {
-            let text =
-                format!("certificate is of no trusted authority: the agent does not know {root}");
-            untrusted(text, "trust that authority with --tls-ca FILE")
+            let text = format!("certificate is not trusted: unknown root CA {root}");
+            untrusted(text, "trust this CA with --tls-ca FILE")
         }
         Issuer::Missing(name) => {
             let text = format!(
-                "certificate is of no trusted authority: {name} is a private root, or an \
-                 intermediate that the server does not send"
+                "certificate is not trusted: {name} is a private root CA or an intermediate CA \
+                 that the server does not send"
             );
-            let hint = "give the server the whole chain (often fullchain.pem), or trust that \
-                        authority with --tls-ca FILE if it is your own";
+            let hint = "configure the server with the full chain (often fullchain.pem), or trust \
+                your private CA with --tls-ca FILE";
             untrusted(text, hint)
         }
     }

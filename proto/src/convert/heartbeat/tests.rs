@@ -140,7 +140,8 @@ fn a_period_has_no_time_zone() {
     let refused = draft.check(&Known::default()).unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "tz: a period has no time zone; leave out `tz`, or give `cron`"
+        "tz: a time zone applies only to a cron expression; remove `tz`, or use `cron` instead \
+         of `every`"
     );
 }
 

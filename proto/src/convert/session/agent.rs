@@ -136,7 +136,7 @@ pub fn batch_from_wire(
         return Err(InvalidMessage::new(
             "ResultBatch",
             "first_seq",
-            "numbers begin at 1",
+            "sequence numbers start at 1",
         ));
     }
     let mut results = Vec::with_capacity(wire.results.len());
@@ -253,7 +253,7 @@ fn gap_from_wire(wire: &v1::Gap, received: Time) -> Result<Gap, InvalidMessage> 
         return Err(InvalidMessage::new(
             "Gap",
             "from_age_ms",
-            "a gap begins before its end",
+            "a gap must not start after its end",
         ));
     }
     Ok(Gap {

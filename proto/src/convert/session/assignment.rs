@@ -47,7 +47,7 @@ pub(super) fn only_position(
         [..] => Err(InvalidMessage::new(
             message,
             field,
-            "a session speaks for one scope",
+            "a session supports only one scope",
         )),
     }
 }
@@ -156,7 +156,7 @@ pub(super) fn check_from_wire(wire: &v1::Assignment) -> Result<CheckSpec, (Rejec
     match kind.flatten() {
         Some(kind) => Ok(CheckSpec { kind, timeout }),
         None => {
-            let text = "this version does not know the kind".to_owned();
+            let text = "this version does not support the check type".to_owned();
             Err((RejectWhy::Unsupported, text))
         }
     }

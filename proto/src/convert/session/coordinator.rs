@@ -127,7 +127,7 @@ pub fn ack_from_wire(wire: v1::Ack) -> Result<Ack, InvalidMessage> {
         return Err(InvalidMessage::new(
             "Ack",
             "refused",
-            "refuses more than it acknowledges",
+            "rejects more results than it acknowledges",
         ));
     }
     let refused = wire.refused.iter().map(|refused| Refused {

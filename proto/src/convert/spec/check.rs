@@ -111,8 +111,8 @@ fn dns_to_wire(spec: &DnsSpec) -> v1::CheckKind {
 fn dns_from_wire(dns: &v1::DnsCheck, options: OptionsDraft, problems: &mut Problems) -> DnsDraft {
     let mut word = |field: &str, number: i32, name: Option<&'static str>, prefix: &str| {
         if name.is_none() {
-            let message = format!("this version does not know the value {number}");
-            problems.add(field, message, "leave it out, or give another one");
+            let message = format!("this version does not support the value {number}");
+            problems.add(field, message, "use a different value, or omit it");
         }
         let word = name.and_then(|name| name.strip_prefix(prefix));
         word.filter(|word| *word != "UNSPECIFIED")

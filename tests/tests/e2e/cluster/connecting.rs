@@ -166,7 +166,7 @@ fn each_sslmode_verifies_what_it_promises() {
         (
             "127.0.0.1",
             format!("verify-full&sslrootcert={ours}"),
-            Some("use a host name"),
+            Some("use a hostname"),
         ),
         (
             "localhost",

@@ -132,9 +132,12 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
     };
 
     says(&copy(&data, &url, &data, 1), &["in use"]);
-    says(&copy("none", &url, &data, 1), &["holds no store"]);
-    says(&copy(&url, "new", &data, 1), &["holds no store"]);
-    says(&copy(&data, "new", &data, 2), &["one data folder and one"]);
+    says(&copy("none", &url, &data, 1), &["contains no store"]);
+    says(&copy(&url, "new", &data, 1), &["contains no store"]);
+    says(
+        &copy(&data, "new", &data, 2),
+        &["one data directory and one"],
+    );
     assert_eq!(database.sql("SELECT to_regnamespace('vigilmon')"), "");
     up.stop();
     other.stop();
@@ -156,7 +159,7 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
         up.folder(),
         &["--keys", "mistyped"],
         1,
-        &["lacks secret.key"],
+        &["secret.key, ca.pem or ca.key is missing"],
     );
 
     let there = copy(&data, &url, &data, 0);
@@ -168,12 +171,15 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
         &["it is empty"],
     );
     says(&copy(&url, &others, &data, 1), &["is not empty"]);
-    says(&copy(&url, "new", &others, 1), &["does not hold the keys"]);
+    says(
+        &copy(&url, "new", &others, 1),
+        &["does not contain the keys"],
+    );
     assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&there));
     refused(
         up.folder(),
         &["--store", &url],
         1,
-        &["was copied into a data folder"],
+        &["was copied to a data directory"],
     );
 }

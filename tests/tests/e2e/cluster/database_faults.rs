@@ -94,7 +94,7 @@ fn a_minute_without_the_database_ends_no_process_and_blames_nobody() {
         );
         says(
             &scene.cli(0).run(&["monitor", "list"]).err,
-            &["no leading coordinator"],
+            &["no leader is available"],
         );
         pass(stopped, Duration::from_secs(60));
         postgres.start_again();

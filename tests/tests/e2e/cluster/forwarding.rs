@@ -122,7 +122,7 @@ fn the_list_and_the_doctor_say_how_the_coordinators_stand() {
         [Some(true), Some(false)]
     );
     wait::until_a_command_says("all is well", SOON, || {
-        doctor().contains("2 coordinators, each can take over")
+        doctor().contains("2 coordinators, all ready for failover")
     });
 
     let nowhere = format!("127.0.0.1:{}", ports::free());
@@ -148,16 +148,16 @@ fn the_list_and_the_doctor_say_how_the_coordinators_stand() {
         &said,
         &[
             "cannot be reached",
-            "in public_url",
-            "in mail relay",
-            "in allowed networks",
+            "different public_url setting",
+            "different SMTP server setting",
+            "different allowed networks setting",
         ],
     );
     assert!(!said.contains("hunter2"), "{said}");
 
     cluster.nodes[2].process().kill();
     wait::until_a_command_says("it is missed", SOON, || {
-        doctor().contains(&format!("({nowhere}) is gone"))
+        doctor().contains(&format!("({nowhere}) has been offline"))
     });
     cluster.nodes[0].stop();
     cluster.leader_among(&[1]);
@@ -177,7 +177,7 @@ fn a_version_that_does_not_know_the_format_never_leads() {
 
     let ready = cluster.nodes[1].url("/health/ready");
     wait::until_a_command_says("it says so", SOON, || {
-        curl(&[&ready]).contains("upgrade it")
+        curl(&[&ready]).contains("upgrade this coordinator")
     });
     assert_eq!(cluster.leads(1), Some(false));
 }

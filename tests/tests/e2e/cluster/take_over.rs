@@ -91,7 +91,9 @@ fn a_leader_that_was_frozen_changes_nothing_sends_nothing_and_stands_by() {
         pass(frozen, Duration::from_secs(20));
         let woken = scene.cluster.nodes[0].process();
         woken.signal(Signal::CONT);
-        wait::until_true("it stands by", SOON, || woken.log().contains("standing by"));
+        wait::until_true("it stands by", SOON, || {
+            woken.log().contains("running as standby")
+        });
         assert_eq!(scene.cluster.leader_among(&[0, 1, 2]), leader);
         scene.end_outage(1);
         assert_eq!(claims(), before);
@@ -184,7 +186,7 @@ fn up_applies_its_file_as_a_standby_and_starts_its_agents_when_it_leads() {
         &file,
     ]));
     wait::until_true("it stands by", SOON, || {
-        up.process().log().contains("Vigilmon stands by")
+        up.process().log().contains("Vigilmon is on standby")
     });
     up.cli().ok(&["heartbeat", "remove", "job"]);
 

@@ -48,10 +48,7 @@ fn all_that_is_wrong_with_flags_is_said_at_once_whoever_finds_it() {
         ],
         "{refused:#?}"
     );
-    assert!(
-        refused.err.contains("hint: write key=value"),
-        "{refused:#?}"
-    );
+    assert!(refused.err.contains("hint: use key=value"), "{refused:#?}");
     assert!(ward.cli.rows(&["heartbeat", "list"]).is_empty());
 
     ward.add("job", &["--cron", "0 2 * * *"]);
@@ -154,10 +151,10 @@ fn a_wrong_word_is_wrong_usage_and_the_right_one_is_said() {
     ward.add("job", &["--every", "1h"]);
     let show = ["heartbeat", "show", "job"];
     for (more, hint) in [
-        (&["--snippets=nope"][..], "there are shell, "),
+        (&["--snippets=nope"][..], "use one of: shell, "),
         (&["--snippets", "shell"], "show job --snippets=shell"),
         (&["at", "night"], "--help"),
-        (&["night"], "in quotes"),
+        (&["night"], "put quotes around"),
     ] {
         let refused = ward.cli.run(&[&show[..], more].concat());
         assert_eq!(refused.code, 2, "{refused:#?}");

@@ -54,7 +54,7 @@ fn a_ping_that_was_due_in_a_long_downtime_is_listed_not_alarmed_and_the_next_one
             "{text}"
         );
         let said = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let times = said.matches("no ping could be heard from 20").count();
+        let times = said.matches("could not receive pings from 20").count();
         assert_eq!(times, 1, "{text}");
         assert!(said.contains(" UTC ("), "{text}");
     }

@@ -142,7 +142,7 @@ fn a_refused_edit_keeps_what_was_typed_and_says_all_that_is_wrong() {
     assert!(
         taken
             .body
-            .contains("there is a heartbeat `other` already; choose another name")
+            .contains("heartbeat `other` already exists; choose another name")
     );
     // No such channel.
     let nobody = ("notify", "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58");
@@ -182,7 +182,7 @@ fn who_edits_what_somebody_else_saved_meanwhile_is_told_what_that_would_change()
     let typed = filled(version, &[("every", "27h")]);
     let late = editor.send(form, &typed);
     assert_eq!(late.status, 409);
-    assert!(late.body.contains("somebody else changed it meanwhile"));
+    assert!(late.body.contains("someone else changed these settings"));
     for change in [
         "<span>26h</span> → <strong>27h</strong>",
         "<span>5m</span> → <strong>0s</strong>",

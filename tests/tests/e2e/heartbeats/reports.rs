@@ -55,11 +55,11 @@ fn jobs_of_other_monitors_say_here_what_they_say_there() {
         assert_eq!(signals(&shown)[0], signal, "{query} {more:?}");
     }
     let said = curl(&[&format!("{url}?status=purple")]);
-    let wanted = "OK; its status is not understood: write up, down or start";
+    let wanted = "OK; ignored invalid status: use up, down or start";
     assert_eq!(said, wanted);
     assert_eq!(signals(&ward.show("job"))[0], "success");
     let said = curl(&["-H", json, "-d", "{'status': 'fail'}", &url]);
-    assert_eq!(said, "OK; its body is not JSON, so nothing in it counts");
+    assert_eq!(said, "OK; ignored the parameters in the body: invalid JSON");
 }
 
 #[test]
@@ -79,7 +79,10 @@ fn a_failure_alarms_and_its_message_is_shown() {
     let body = ["heartbeat", "body", "disk check", &number];
     assert_eq!(ward.cli.ok(&body), "disk full");
     let text = ward.cli.ok(&["heartbeat", "show", "disk check"]);
-    assert!(text.contains(": fail\n            disk full\n"), "{text}");
+    assert!(
+        text.contains(": fail\n                disk full\n"),
+        "{text}"
+    );
 
     curl(&[&format!("{url}?status=up&msg=OK&ping=")]);
     ward.wait_for("incident.resolved", "disk check");

@@ -18,20 +18,25 @@ fn a_pasted_line_is_answered_with_the_flags_or_keys_that_say_the_same() {
         ),
         (
             "CRON_TZ=Europe/Berlin 0 2 * * *",
-            "is its time zone",
+            "sets a time zone",
             "--cron '0 2 * * *' --tz Europe/Berlin",
             "`cron: '0 2 * * *'` and `tz: Europe/Berlin`",
         ),
-        ("@every 5m", "is a period", "--every 5m", "`every: 5m`"),
+        (
+            "@every 5m",
+            "specifies an interval",
+            "--every 5m",
+            "`every: 5m`",
+        ),
         (
             "0 0 12 ? * MON-FRI",
-            "the first one is for seconds",
+            "the first field is seconds",
             "--cron '0 12 * * MON-FRI'",
             "`cron: '0 12 * * MON-FRI'`",
         ),
         (
             "0 22-6 * * *",
-            "runs backwards",
+            "is reversed",
             "--cron '0 22-23,0-6 * * *'",
             "`cron: '0 22-23,0-6 * * *'`",
         ),
@@ -39,7 +44,7 @@ fn a_pasted_line_is_answered_with_the_flags_or_keys_that_say_the_same() {
         let refused = ward.cli.run(&["heartbeat", "add", "job", "--cron", line]);
         assert_eq!(refused.code, 1, "{refused:#?}");
         assert!(refused.err.contains(why), "{refused:#?}");
-        let hint = format!("hint: write {flags}\n");
+        let hint = format!("hint: use {flags}\n");
         assert!(refused.err.contains(&hint), "{hint}{refused:#?}");
 
         let text = format!("heartbeats:\n  - {{name: job, cron: \"{line}\"}}\n");
@@ -47,7 +52,7 @@ fn a_pasted_line_is_answered_with_the_flags_or_keys_that_say_the_same() {
         let refused = ward.cli.run(&["apply", "-f", file.to_str().unwrap()]);
         assert_eq!(refused.code, 1, "{refused:#?}");
         let said = format!("{}{}", refused.out, refused.err);
-        assert!(said.contains(&format!("; write {keys}")), "{keys}: {said}");
+        assert!(said.contains(&format!("; use {keys}")), "{keys}: {said}");
     }
     assert!(ward.cli.rows(&["heartbeat", "list"]).is_empty());
 }
@@ -67,7 +72,7 @@ fn the_next_three_times_are_said_before_the_first_ping() {
         .filter(|line| line.contains(" 02:00"))
         .collect();
     assert_eq!(times.len(), 3, "{added:#?}");
-    assert!(times[0].starts_with("next: ") && times[0].ends_with(" Europe/Berlin"));
+    assert!(times[0].starts_with("next ping: ") && times[0].ends_with(" Europe/Berlin"));
 
     let shown = ward.show("job");
     assert_eq!(
@@ -77,7 +82,7 @@ fn the_next_three_times_are_said_before_the_first_ping() {
     );
     let text = ward.cli.ok(&["heartbeat", "show", "job"]);
     for line in times {
-        let time = line.trim_start_matches("next:").trim();
+        let time = line.trim_start_matches("next ping:").trim();
         let time = time.trim_end_matches(" Europe/Berlin");
         assert!(text.contains(time), "{time}: {text}");
     }

@@ -332,7 +332,7 @@ fn the_schedulers_in_python_run_the_job_and_it_pings() {
         assert_eq!(done.code, 0, "{tool}: {done:#?}");
         desk.heard(&["success", "start"]);
         let failing = desk.snippet(tool, "true").replace(
-            "print(\"Here the work is done.\")",
+            "print(\"Replace this with your job.\")",
             "raise RuntimeError('out of space')",
         );
         desk.reader.write("job.py", &failing);
@@ -349,7 +349,7 @@ fn the_program_in_javascript_pings_when_the_job_is_done_and_when_it_failed() {
     assert_eq!(done.code, 0, "{done:#?}");
     desk.heard(&["success", "start"]);
     let failing = desk.snippet("node", "true").replace(
-        "console.log(\"Here the work is done.\");",
+        "console.log(\"Replace this with your job.\");",
         "throw new Error(\"out of space\");",
     );
     desk.reader.write("heartbeat.mjs", &failing);

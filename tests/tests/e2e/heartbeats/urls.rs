@@ -17,7 +17,7 @@ fn after_a_rotation_both_urls_count_for_a_while_or_the_former_no_more() {
     ping(second);
     let refused = ward.cli.run(&["heartbeat", "rotate", "job"]);
     assert_eq!(refused.code, 1, "{refused:#?}");
-    assert!(refused.err.contains("still counts until"), "{refused:#?}");
+    assert!(refused.err.contains("is still valid until"), "{refused:#?}");
     assert!(refused.err.contains("--overlap 0s"), "{refused:#?}");
     ping(&first);
     let rotate = ["heartbeat", "rotate", "job", "--overlap", "0s"];
@@ -139,7 +139,7 @@ fn the_url_of_a_name_never_changes_hands_unsaid() {
         "name: `db.backup`",
         "`db-backup`",
         "heartbeat `db backup`",
-        "hint: take a name",
+        "hint: choose a name",
     ] {
         assert!(refused.err.contains(said), "{refused:#?}");
     }
@@ -147,7 +147,8 @@ fn the_url_of_a_name_never_changes_hands_unsaid() {
     let rename = ["heartbeat", "edit", "db backup", "--rename", "db dump"];
     let renamed = ward.cli.run(&rename);
     assert_eq!(renamed.code, 0, "{renamed:#?}");
-    let hint = "hint: ping URLs by name with /db-backup lead to it no more: use /db-dump in them";
+    let hint =
+        "hint: the slug has changed; replace /db-backup with /db-dump in slug-based ping URLs";
     assert!(renamed.err.contains(hint), "{renamed:#?}");
     assert_eq!(asked(&url("db-backup")).status, 404);
     ping(&url("db-dump"));
@@ -170,17 +171,17 @@ fn where_another_key_lies_beside_the_stores_it_is_said_and_pings_count_all_the_s
         refused.err
     };
     let said = asked(&["key"]);
-    let what = "error: the project's key in ping URLs by name cannot be shown: it was sealed with \
-                another key; restore secret.key that belongs to these stores";
+    let what = "error: the project's ping key cannot be shown: it was encrypted with \
+                a different key; restore the secret.key that belongs to this data";
     assert!(said.contains(what), "{said}");
     assert!(
-        said.contains("hint: pings by name count all the same"),
+        said.contains("hint: slug pings are still accepted"),
         "{said}"
     );
     assert!(said.contains("`vigilmon heartbeat key --rotate`"), "{said}");
     let said = asked(&["show", "job", "--snippets"]);
     assert!(
-        said.contains("error: the ping URL cannot be shown: it was sealed"),
+        said.contains("error: the ping URL cannot be shown: it was encrypted"),
         "{said}"
     );
     assert!(said.contains("`vigilmon heartbeat rotate`"), "{said}");

@@ -20,32 +20,32 @@ fn redirects_are_answers_where_one_is_expected() {
 #[test]
 fn urls_are_refused_with_the_remedy() {
     let cases = [
-        ("", "a URL is missing"),
+        ("", "the URL is missing"),
         (
             "api.example.com/health",
-            "write https://api.example.com/health",
+            "use https://api.example.com/health",
         ),
-        ("localhost:8000/x", "write https://localhost:8000/x"),
+        ("localhost:8000/x", "use https://localhost:8000/x"),
         (
             "“http://example.com/ok”",
-            "more around the URL than belongs to it; write http://example.com/ok",
+            "extra characters around the URL; use http://example.com/ok",
         ),
-        ("<https://example.com/ok>", "write https://example.com/ok"),
-        ("'example.com/ok'", "write https://example.com/ok, or"),
-        ("http//example.com/ok", "write https://example.com/ok, or"),
-        ("//example.com/ok", "write https://example.com/ok, or"),
-        ("ftp://example.com", "neither http nor https"),
-        ("https://", "is no URL"),
-        ("https://exa mple.com", "is no URL"),
-        ("https://example.com:99999/", "is no URL"),
+        ("<https://example.com/ok>", "use https://example.com/ok"),
+        ("'example.com/ok'", "use https://example.com/ok, or"),
+        ("http//example.com/ok", "use https://example.com/ok, or"),
+        ("//example.com/ok", "use https://example.com/ok, or"),
+        ("ftp://example.com", "not an HTTP or HTTPS URL"),
+        ("https://", "is not a valid URL"),
+        ("https://exa mple.com", "is not a valid URL"),
+        ("https://example.com:99999/", "is not a valid URL"),
         ("https://example.com:0/", "port 0"),
         (
             "https://example.com/a\u{200b}",
-            "a character without width (U+200B) as its character 22; leave it out",
+            "a zero-width character (U+200B) at position 22; remove it",
         ),
         (
             "https://example.com/a\u{a0}b",
-            "a no-break space (U+00A0) as its character 22",
+            "a no-break space (U+00A0) at position 22",
         ),
     ];
     for (text, said) in cases {
@@ -70,7 +70,7 @@ fn an_address_that_agents_may_not_reach_is_named_when_it_is_given() {
     ] {
         let shown = problem(&url(denied));
         assert!(
-            shown.contains("agents may not reach; to allow it"),
+            shown.contains("agents are not allowed to connect to; to allow it"),
             "{denied}: {shown}"
         );
     }
@@ -116,7 +116,7 @@ fn credentials_are_given_once() {
         },
     ];
     for draft in twice {
-        assert!(problem(&http(draft)).contains("given twice"));
+        assert!(problem(&http(draft)).contains("specified more than once"));
     }
 }
 
@@ -194,7 +194,7 @@ fn a_backend_is_named_by_its_address() {
     for text in ["backend-1", "1.1.1.1:0", "https://1.1.1.1", "1.1.1.1:https"] {
         let said = problem(&backend(text));
         assert!(said.starts_with("http.connect_to: `"), "{said}");
-        assert!(said.contains("write its IP address"), "{said}");
+        assert!(said.contains("specify an IP address"), "{said}");
     }
 }
 
@@ -233,7 +233,10 @@ fn a_misdirected_request_names_the_way_to_ask_one_backend() {
     };
     let hint = spec("https://1.1.1.1/", "Host: shop.example").misdirected(421);
     let hint = hint.unwrap();
-    assert!(hint.contains("put shop.example into the URL"), "{hint}");
+    assert!(
+        hint.contains("replace the address in the URL with shop.example"),
+        "{hint}"
+    );
     assert!(hint.ends_with("--connect-to 1.1.1.1"), "{hint}");
     for (url, header, status) in [
         ("https://1.1.1.1/", "Host: shop.example", 404),

@@ -43,7 +43,8 @@ impl DnsDraft {
         let options = self
             .options
             .check(SpeaksTls::Never, addresses, &mut problems);
-        let remedy = "write its IP address, with a port if it is not 53: 192.0.2.53:5353";
+        let remedy =
+            "specify an IP address with an optional port (default: 53), such as 192.0.2.53:5353";
         let server = self.server.as_deref();
         let server = options::server(
             "server",
@@ -71,8 +72,8 @@ impl DnsDraft {
             options,
         };
         if rcode != Rcode::NOERROR && !spec.answers.is_empty() {
-            let message = format!("an answer with {rcode} has no records");
-            problems.add("answer", message, "leave out `answer`, or `rcode`");
+            let message = format!("a response with rcode {rcode} has no records");
+            problems.add("answer", message, "remove either `answer` or `rcode`");
         }
         problems.or(spec)
     }
@@ -91,8 +92,8 @@ impl DnsDraft {
         if record == Some(Record::Ptr) {
             return Some(name_of(ip));
         }
-        let message = format!("{ip} is an address, not a name");
-        let remedy = "write a name, or add --record PTR to ask for the name of the address";
+        let message = format!("{ip} is an IP address, not a domain name");
+        let remedy = "specify a domain name, or add --record PTR for a reverse lookup";
         problems.add(FIELD, message, remedy);
         None
     }
@@ -101,8 +102,8 @@ impl DnsDraft {
         const FIELD: &str = "answer";
         let given = self.answer.as_deref().unwrap_or_default();
         if given.len() > ANSWERS_MAX {
-            let message = format!("{} are too many", given.len());
-            problems.add(FIELD, message, format!("give at most {ANSWERS_MAX}"));
+            let message = format!("too many answers ({})", given.len());
+            problems.add(FIELD, message, format!("specify at most {ANSWERS_MAX}"));
         }
         let mut answers: Vec<Answer> = Vec::with_capacity(given.len());
         for text in given {
@@ -110,13 +111,17 @@ impl DnsDraft {
                 Some(answer) if answers.contains(&answer) => {}
                 Some(answer) => answers.push(answer),
                 None => {
-                    let message = format!("`{}` cannot be the data of {record} records", cut(text));
+                    let message = format!("`{}` is not a valid {record} record value", cut(text));
                     let other = match text.trim().parse::<IpAddr>() {
                         Ok(IpAddr::V6(_)) if record == Record::A => ", or use --record AAAA",
                         Ok(IpAddr::V4(_)) if record == Record::Aaaa => ", or use --record A",
                         Ok(_) | Err(_) => "",
                     };
-                    problems.add(FIELD, message, format!("write {}{other}", record.example()));
+                    problems.add(
+                        FIELD,
+                        message,
+                        format!("specify {}{other}", record.example()),
+                    );
                 }
             }
         }

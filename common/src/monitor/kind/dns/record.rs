@@ -100,12 +100,12 @@ impl Record {
         match self {
             Self::A => "an IPv4 address, such as 192.0.2.10",
             Self::Aaaa => "an IPv6 address, such as 2001:db8::10",
-            Self::Caa => "an authority, such as letsencrypt.org or 0 issue \"letsencrypt.org\"",
-            Self::Cname | Self::Ns | Self::Ptr => "a name, such as host.example.com",
+            Self::Caa => "a CA, such as letsencrypt.org or 0 issue \"letsencrypt.org\"",
+            Self::Cname | Self::Ns | Self::Ptr => "a hostname, such as host.example.com",
             Self::Mx => "a mail server, such as mail.example.com or 10 mail.example.com",
-            Self::Soa => "the first name server, such as ns1.example.com, or all seven fields",
+            Self::Soa => "the primary name server, such as ns1.example.com, or all seven fields",
             Self::Srv => "a server, such as sip.example.com or 10 5 5060 sip.example.com",
-            Self::Txt => "a text; quotes around it need an end",
+            Self::Txt => "a string with balanced quotes",
         }
     }
 }
@@ -125,7 +125,7 @@ impl FromStr for Record {
             .find(is_it)
             .ok_or_else(|| InvalidWord {
                 value: text.chars().take(40).collect(),
-                allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV and TXT",
+                allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT",
             })
     }
 }

@@ -67,15 +67,15 @@ fn everything_that_is_wrong_is_said_at_once() {
     for part in [
         "name: `example.com:53`",
         "server: `dns.example.com`",
-        "transport: `tls`",
-        "answer: `2001:db8::1` cannot be the data of A records; write an IPv4 address",
-        "rcode: `NOPE`",
+        "transport: invalid value `tls`",
+        "answer: `2001:db8::1` is not a valid A record value; specify an IPv4 address",
+        "rcode: invalid value `NOPE`",
     ] {
         assert!(said.contains(part), "{part}: {said}");
     }
     let said = refused(&of("", "ANY", &["anything"]), None);
     assert!(
-        said.contains("name: ") && said.contains("record: `ANY`"),
+        said.contains("name: ") && said.contains("record: invalid value `ANY`"),
         "{said}"
     );
     let nothing_there = DnsDraft {
@@ -158,7 +158,7 @@ fn an_answer_is_judged_by_its_code_then_by_its_records_then_by_its_latency() {
             &there[..2],
             Some((
                 ReasonCode::DnsAnswer,
-                "example.com has no A record 192.0.2.1, but 192.0.2.3, 192.0.2.2",
+                "example.com has no A record 192.0.2.1 (got 192.0.2.3, 192.0.2.2)",
             )),
         ),
         (
@@ -197,14 +197,14 @@ fn an_answer_is_judged_by_its_code_then_by_its_records_then_by_its_latency() {
             &[],
             Some((
                 ReasonCode::AgentResolver,
-                "the agent's resolver refuses to answer",
+                "the agent's resolver refused the query",
             )),
         ),
         (
             &slow,
             Rcode::NOERROR,
             &there,
-            Some((ReasonCode::Latency, "took 20 ms, over 10ms")),
+            Some((ReasonCode::Latency, "took 20 ms, exceeding 10ms")),
         ),
         (&gone, Rcode::NXDOMAIN, &[], None),
         (
@@ -230,7 +230,7 @@ fn what_was_demanded_is_listed_with_how_it_was_met() {
     let verdict = spec.judge(&answered(Rcode::NOERROR, &["192.0.2.2"]), Duration::ZERO);
     let expected = [
         "rcode NOERROR: ok",
-        "answer 192.0.2.1: failed, not among the answers",
+        "answer 192.0.2.1: failed, not in the response",
         "answer 192.0.2.2: ok",
     ];
     assert_eq!(verdict.assertions, expected);

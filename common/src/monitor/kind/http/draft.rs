@@ -100,7 +100,7 @@ impl HttpDraft {
             ExpiryWarnings::check("cert_warn", self.cert_warn.as_deref(), &mut problems);
         spec.own = self.own.check(&mut problems);
         if spec.method.is_head() && spec.reads_body() {
-            let message = "answers to HEAD have no body, but an assertion looks at it";
+            let message = "HEAD responses have no body, but an assertion checks the body";
             problems.add("method", message, "use GET");
         }
         problems.or(spec)
@@ -112,19 +112,19 @@ impl HttpDraft {
         if text.is_empty() {
             problems.add(
                 "url",
-                "a URL is missing",
-                "write it like https://example.com/health",
+                "the URL is missing",
+                "use a URL such as https://example.com/health",
             );
             return None;
         }
         if text.len() > URL_MAX {
-            let message = format!("the URL is {} bytes long", text.len());
-            problems.add("url", message, format!("keep it within {URL_MAX}"));
+            let message = format!("the URL is too long ({} bytes)", text.len());
+            problems.add("url", message, format!("use at most {URL_MAX} bytes"));
             return None;
         }
         if let Some((at, unseen)) = Lookalike::first_unseen(text) {
             // It would be sent percent-encoded, and the answer be that of another page.
-            let message = format!("the URL has {unseen} as its character {}", at + 1);
+            let message = format!("the URL contains {unseen} at position {}", at + 1);
             problems.add("url", message, unseen.remedy());
             return None;
         }
@@ -134,35 +134,43 @@ impl HttpDraft {
             && Url::parse(text).is_err()
             && Url::parse(bare).is_ok_and(|url| is_good(&url))
         {
-            let message = format!("`{shown}` has more around the URL than belongs to it");
-            problems.add("url", message, format!("write {}", redact::url_like(bare)));
+            let message = format!("`{shown}` has extra characters around the URL");
+            problems.add("url", message, format!("use {}", redact::url_like(bare)));
             return None;
         }
         let mut url = match Url::parse(text) {
             Ok(url) if matches!(url.scheme(), "http" | "https") => url,
             Ok(_) if text.contains("://") => {
-                let message = format!("`{shown}` is neither http nor https");
-                problems.add("url", message, "write it like https://example.com/health");
+                let message = format!("`{shown}` is not an HTTP or HTTPS URL");
+                problems.add(
+                    "url",
+                    message,
+                    "use a URL such as https://example.com/health",
+                );
                 return None;
             }
             // `example.com:8080/x` is parsed with a scheme of `example.com`.
             Ok(_) | Err(url::ParseError::RelativeUrlWithoutBase) => {
-                let message = format!("`{shown}` is no URL");
+                let message = format!("`{shown}` is not a valid URL");
                 let bare = redact::url_like(without_scheme(bare));
-                let remedy = format!("write https://{bare}, or http://{bare} without TLS");
+                let remedy = format!("use https://{bare}, or http://{bare} without TLS");
                 problems.add("url", message, remedy);
                 return None;
             }
             Err(error) => {
-                let message = format!("`{shown}` is no URL: {error}");
-                problems.add("url", message, "write it like https://example.com/health");
+                let message = format!("`{shown}` is not a valid URL: {error}");
+                problems.add(
+                    "url",
+                    message,
+                    "use a URL such as https://example.com/health",
+                );
                 return None;
             }
         };
         if url.port() == Some(0) {
             problems.add(
                 "url",
-                format!("`{shown}` names port 0"),
+                format!("`{shown}` specifies port 0"),
                 "use a port from 1 to 65535",
             );
         }
@@ -192,7 +200,7 @@ impl HttpDraft {
                     spec.headers.push(Header { name, value });
                 }
                 Err(message) => {
-                    problems.add("header", message, "write it like 'Accept: text/html'")
+                    problems.add("header", message, "use the format 'Accept: text/html'")
                 }
             }
         }
@@ -215,7 +223,11 @@ impl HttpDraft {
                         password: password.into(),
                     });
                 }
-                _ => problems.add("basic", "not USER:PASSWORD", "put a `:` between the two"),
+                _ => problems.add(
+                    "basic",
+                    "expected USER:PASSWORD",
+                    "separate the username and password with `:`",
+                ),
             }
         }
         if let Some(bearer) = self.bearer.as_ref().filter(|bearer| !bearer.is_empty()) {
@@ -223,7 +235,11 @@ impl HttpDraft {
             if bearer.expose().bytes().all(|b| b.is_ascii_graphic()) {
                 spec.bearer = Some(bearer.clone());
             } else {
-                problems.add("bearer", "not a token", "use visible ASCII without spaces");
+                problems.add(
+                    "bearer",
+                    "invalid token",
+                    "use printable ASCII characters without spaces",
+                );
             }
         }
         if let Some(user_info) = take_user_info(&mut spec.url) {
@@ -238,11 +254,14 @@ impl HttpDraft {
             ways.push("header");
         }
         if let [_, second, ..] = ways[..] {
-            let message = format!("credentials are given twice: {}", ways.join(" and "));
+            let message = format!(
+                "credentials are specified more than once: {}",
+                ways.join(" and ")
+            );
             problems.add(
                 second,
                 message,
-                "give one of basic, bearer, a user in the URL, a header",
+                "use only one of basic, bearer, credentials in the URL or an Authorization header",
             );
         }
     }
@@ -256,7 +275,7 @@ impl HttpDraft {
             match text.parse::<StatusSet>() {
                 Ok(set) => spec.expect_status = set,
                 Err(error) => {
-                    let remedy = "write it like 200, 2xx, 200,302 or 400-404";
+                    let remedy = "use a value such as 200, 2xx, 200,302 or 400-404";
                     problems.add("expect_status", error.to_string(), remedy);
                 }
             }
@@ -264,11 +283,11 @@ impl HttpDraft {
         let redirects = HttpSpec::default_redirects(&spec.expect_status);
         spec.follow_redirects = self.follow_redirects.unwrap_or(redirects);
         if spec.follow_redirects > REDIRECTS_MAX {
-            let message = format!("{} redirects are too many", spec.follow_redirects);
+            let message = format!("too many redirects ({})", spec.follow_redirects);
             problems.add(
                 "follow_redirects",
                 message,
-                format!("follow at most {REDIRECTS_MAX}"),
+                format!("use at most {REDIRECTS_MAX}"),
             );
         }
         check_length("expect_header", self.expect_header.as_deref(), problems);
@@ -276,7 +295,7 @@ impl HttpDraft {
             match header(text) {
                 Ok((name, value)) => spec.expect_headers.push(ExpectHeader { name, value }),
                 Err(message) => {
-                    let remedy = "write it like 'Content-Type: application/json'";
+                    let remedy = "use the format 'Content-Type: application/json'";
                     problems.add("expect_header", message, remedy);
                 }
             }
@@ -293,7 +312,7 @@ impl HttpDraft {
             match JsonAssertion::parse(&text) {
                 Ok(json) => spec.json.push(json),
                 Err(error) => {
-                    let remedy = "write it like '$.status == \"ok\"'";
+                    let remedy = "use an assertion such as '$.status == \"ok\"'";
                     problems.add("json", error.to_string(), remedy);
                 }
             }

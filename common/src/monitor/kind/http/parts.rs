@@ -28,15 +28,15 @@ pub(super) fn header(text: &str) -> Result<(String, String), String> {
     let token = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c);
     // What follows the colon may be a credential, so messages name only what precedes it.
     let Some((name, value)) = text.split_once(':') else {
-        return Err("a header without `:`".to_owned());
+        return Err("the header has no `:` separator".to_owned());
     };
     let (name, value) = (name.trim(), value.trim());
     if name.is_empty() || !name.chars().all(token) {
-        return Err(format!("`{}` cannot be a header's name", cut(name)));
+        return Err(format!("`{}` is not a valid header name", cut(name)));
     }
     if value.chars().any(|c| c.is_control() && c != '\t') {
         return Err(format!(
-            "the value of `{}` is not one line of text",
+            "the value of `{}` contains a line break or control character",
             cut(name)
         ));
     }
@@ -46,11 +46,11 @@ pub(super) fn header(text: &str) -> Result<(String, String), String> {
 /// Headers that the check sets itself, and what to do instead.
 pub(super) fn set_by_the_check(name: &str) -> Option<&'static str> {
     match name {
-        "content-length" | "transfer-encoding" => Some("it follows from the body"),
+        "content-length" | "transfer-encoding" => Some("it is derived from the request body"),
         "connection" | "keep-alive" | "upgrade" | "te" | "trailer" | "proxy-connection" => {
-            Some("every check has a connection of its own")
+            Some("each check manages its own connection")
         }
-        "expect" => Some("leave it out"),
+        "expect" => Some("remove this header"),
         _ => None,
     }
 }
@@ -59,7 +59,7 @@ pub(super) fn texts(field: &str, given: Option<&[String]>, problems: &mut Proble
     check_length(field, given, problems);
     let given = given.unwrap_or_default();
     if given.iter().any(String::is_empty) {
-        problems.add(field, "an empty text", "leave it out");
+        problems.add(field, "a value is empty", "remove it");
     }
     given.to_vec()
 }
@@ -69,8 +69,8 @@ pub(super) fn check_length(field: &str, given: Option<&[String]>, problems: &mut
     if length > LIST_MAX {
         problems.add(
             field,
-            format!("{length} are too many"),
-            format!("give at most {LIST_MAX}"),
+            format!("too many values ({length})"),
+            format!("specify at most {LIST_MAX}"),
         );
     }
 }

@@ -44,7 +44,7 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
                 { "type": "section", "text": {
                     "type": "mrkdwn",
                     "verbatim": true,
-                    "text": format!("<{url}|Open the incident>"),
+                    "text": format!("<{url}|View incident>"),
                 } },
             ],
         }],

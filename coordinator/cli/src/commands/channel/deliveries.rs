@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use vigilmon_common::plural::counted;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -13,12 +14,13 @@ use crate::output::{self, Format};
 /// What was tried for a channel.
 #[derive(Args, Debug)]
 pub(crate) struct DeliveriesArgs {
-    /// The channel's name or id
+    /// Channel name or ID
     name: String,
-    /// Show at most this many attempts; what waits is always shown
+    /// Maximum number of delivery attempts to show. Pending notifications are always shown
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     limit: u32,
-    /// Send a settled message again, by its id or key: the same key, the same body
+    /// Resend a notification that is no longer pending, with the same idempotency key and body.
+    /// Specify its ID or key
     #[arg(long, value_name = "ID", conflicts_with = "limit")]
     resend: Option<String>,
 }
@@ -43,11 +45,15 @@ pub(crate) async fn run(
         ),
     }
     if is_cut {
-        let limit = args.limit;
+        let attempts = counted(args.limit, "attempt");
         let waits = all.iter().any(|one| one.next_attempt_time.is_some());
-        let beside = if waits { "what waits, and " } else { "" };
+        let beside = if waits {
+            "pending notifications and "
+        } else {
+            ""
+        };
         output::note(&format!(
-            "{beside}the newest {limit} attempts; there are more (--limit)"
+            "showing {beside}the last {attempts}; use --limit to show more"
         ));
     }
     Ok(exit::DONE)
@@ -71,10 +77,10 @@ async fn resend(
         .into_inner();
     if !answer.delivered {
         let message = format!(
-            "sent again as {}, not taken yet: {}",
+            "resent as {}, but not delivered yet: {}",
             answer.id, answer.detail
         );
-        let hint = format!("see what becomes of it with `vigilmon channel deliveries {name}`");
+        let hint = format!("run `vigilmon channel deliveries {name}` to check its status");
         return Err(Failure::new(exit::FAILED, message, hint));
     }
     let value = json!({
@@ -83,7 +89,7 @@ async fn resend(
         "key": answer.key,
         "id": answer.id,
     });
-    let line = format!("sent again as {}: {}", answer.id, answer.detail);
+    let line = format!("resent as {}: {}", answer.id, answer.detail);
     Ok(done(format, &line, &value))
 }
 
@@ -137,9 +143,9 @@ fn rows(delivery: &v1::Delivery) -> Vec<[String; 5]> {
     }
     rows.extend(delivery.refusals.iter().map(|refusal| {
         let result = if refusal.r#final {
-            "refused"
+            "rejected"
         } else {
-            "put off"
+            "deferred"
         };
         below(refusal.receiver.clone(), result, &refusal.detail)
     }));
@@ -161,12 +167,14 @@ fn row(delivery: &v1::Delivery) -> [String; 5] {
             )
         }
         // What the last attempt met stands in its own row.
-        Some(next) => format!("next at {}", format::time_text(Some(next))),
+        Some(next) => format!("next attempt at {}", format::time_text(Some(next))),
         None => match (delivery.refusals.len(), delivery.result()) {
             (0, _) => delivery.detail.clone(),
             // Who and why stands below.
-            (refused, v1::DeliveryResult::Sent) => format!("taken, but not for {refused}"),
-            (_, _) => "taken for nobody".to_owned(),
+            (refused, v1::DeliveryResult::Sent) => {
+                format!("accepted for all but {}", counted(refused, "recipient"))
+            }
+            (_, _) => "not accepted for any recipient".to_owned(),
         },
     };
     let subject = match delivery.subject.as_str() {

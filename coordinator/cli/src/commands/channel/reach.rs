@@ -39,37 +39,35 @@ fn sentence(
     let mut said = Vec::new();
     if routes.is_empty() {
         said.push(format!(
-            "there is no route yet: {} gets every global incident of monitors without a `notify` \
-             of their own",
+            "no routes exist yet, so {} is notified of every outage, unless the monitor has its \
+             own --notify list",
             channel.name
         ));
     }
     if !leads.is_empty() {
-        said.push(format!("reached by the routes {}", leads.join(", ")));
+        said.push(used_by("route", &leads.join(", "), leads.len()));
     }
     if !named.is_empty() {
-        said.push(format!("named by the monitors {}", named.join(", ")));
+        said.push(used_by("monitor", &named.join(", "), named.len()));
     }
     if !failing.is_empty() {
-        said.push(format!("gets what {} cannot deliver", failing.join(", ")));
+        said.push(format!("fallback for {}", failing.join(", ")));
     }
     if !routes.is_empty() && leads.is_empty() && named.is_empty() {
-        let till = format!(
-            "until one does (`vigilmon route add NAME --to {0}`), or a monitor names it (`--notify \
-             {0}`)",
-            channel.name
-        );
-        let less = if failing.is_empty() {
-            "nothing"
-        } else {
-            "nothing else"
-        };
+        let other = if failing.is_empty() { "" } else { "other " };
         said.push(format!(
-            "no route reaches {}: it gets {less} {till}",
+            "no route uses {0}, so it receives no {other}notifications until you add it to a route \
+             (`vigilmon route add NAME --to {0}`) or a monitor (`--notify {0}`)",
             channel.name
         ));
     }
     said.join("; ")
+}
+
+/// `used by route day`, or `used by routes day, night`.
+fn used_by(noun: &str, names: &str, count: usize) -> String {
+    let plural = if count == 1 { "" } else { "s" };
+    format!("used by {noun}{plural} {names}")
 }
 
 /// A route as it leads to the channel: `night`, or `night (after 5m)` for a step of it.
@@ -115,7 +113,7 @@ mod tests {
     fn routes_reach_a_channel_at_once_or_by_a_step() {
         let routes = [route("day", "ops", "boss"), route("night", "boss", "ops")];
         let said = sentence(&channel("ops", ""), &routes, &[], &[]);
-        assert_eq!(said, "reached by the routes day, night (after 5m)");
+        assert_eq!(said, "used by routes day, night (after 5m)");
     }
 
     #[test]
@@ -133,12 +131,12 @@ mod tests {
         let all = [mail, ops.clone()];
         assert_eq!(
             sentence(&ops, &routes, &[monitor], &all),
-            "named by the monitors api; gets what mail cannot deliver"
+            "used by monitor api; fallback for mail"
         );
         let said = sentence(&ops, &routes, &[], &all);
         assert!(
             said.starts_with(
-                "gets what mail cannot deliver; no route reaches ops: it gets nothing else until"
+                "fallback for mail; no route uses ops, so it receives no other notifications until"
             ),
             "{said}"
         );
@@ -149,12 +147,12 @@ mod tests {
         let ops = channel("ops", "");
         let said = sentence(&ops, &[route("day", "mail", "boss")], &[], &[]);
         assert!(
-            said.starts_with("no route reaches ops: it gets nothing until one does"),
+            said.starts_with("no route uses ops, so it receives no notifications until you add"),
             "{said}"
         );
         let said = sentence(&ops, &[], &[], &[]);
         assert!(
-            said.starts_with("there is no route yet: ops gets"),
+            said.starts_with("no routes exist yet, so ops is notified"),
             "{said}"
         );
     }

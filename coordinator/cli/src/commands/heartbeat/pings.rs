@@ -18,7 +18,7 @@ use crate::output::{self, Format};
 const KILO: u64 = 1_000;
 
 /// The columns of a table of pings.
-pub(super) const HEAD: [&str; 7] = ["NO", "TIME (UTC)", "SIGNAL", "RUN", "BODY", "RID…", "FROM…"];
+pub(super) const HEAD: [&str; 7] = ["#", "TIME (UTC)", "SIGNAL", "RUN", "BODY", "RID…", "FROM…"];
 
 /// Prints all pings that are kept.
 pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
@@ -52,7 +52,7 @@ pub(super) fn row(ping: &v1::Ping) -> [String; 7] {
     };
     let run = match format::span(ping.run.as_ref()) {
         Some(run) => format::lasting(run),
-        None if ping.never_finished => "never".to_owned(),
+        None if ping.never_finished => "unfinished".to_owned(),
         None => "-".to_owned(),
     };
     let body = match ping.body_size {
@@ -230,7 +230,7 @@ mod tests {
             never_finished: true,
             ..counted
         };
-        assert_eq!(row(&lost)[3], "never");
+        assert_eq!(row(&lost)[3], "unfinished");
     }
 
     #[test]

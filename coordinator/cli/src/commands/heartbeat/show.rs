@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{Cron, slug_in_url};
+use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
@@ -15,15 +16,13 @@ use crate::client::Client;
 use crate::commands::silence::Silences;
 use crate::commands::uptime;
 use crate::failure::{Failure, exit};
-use crate::format;
+use crate::format::{self, INDENT, field};
 use crate::output::{self, Format};
 
 /// Pings that are listed one by one.
 const PINGS_LISTED: usize = 10;
 /// Times that a cron expression says next.
 const NEXT_SHOWN: usize = 3;
-/// How far the values of a sheet are from the margin.
-const INDENT: usize = 12;
 
 /// Prints one heartbeat.
 pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
@@ -196,18 +195,17 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
     let state = heartbeat.state.clone().unwrap_or_default();
     let mut lines = vec![
         format!("{} ({})", heartbeat.name, heartbeat.id),
-        field("expected", &expected(&spec)),
+        field("Schedule", &expected(&spec)),
     ];
     if let Some(max_run) = &spec.max_run {
-        let text = format!("a run takes at most {}", format::span_text(Some(max_run)));
-        lines.push(field("", &text));
+        lines.push(field("Max run time", &format::span_text(Some(max_run))));
     }
     if spec.post_only {
-        lines.push(field("", "only POST counts"));
+        lines.push(field("Method", "POST only"));
     }
     let since = format::time_text(state.since.as_ref());
     lines.push(field(
-        "state",
+        "Status",
         &format!("{} since {since} UTC", status(&state)),
     ));
     // What is running has a line of its own.
@@ -219,7 +217,7 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
     lines.extend(next(&spec, &state, now));
     lines.extend(heard(&state, said, now));
     lines.extend(uptime::recent_lines(&heartbeat.uptime));
-    lines.push(field("severity", &format::severity(spec.severity)));
+    lines.push(field("Severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
         let mut labels: Vec<String> = spec
             .labels
@@ -227,20 +225,20 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
             .map(|(k, v)| format!("{k}={v}"))
             .collect();
         labels.sort();
-        lines.extend(format::filled("labels", labels, ", "));
+        lines.extend(format::filled("Labels", labels, ", "));
     }
     if !spec.notify.is_empty() {
-        lines.extend(format::filled("notify", spec.notify.clone(), ", "));
+        lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
     }
     if !state.incident.is_empty() {
-        lines.push(field("incident", &state.incident));
+        lines.push(field("Incident", &state.incident));
     }
     lines.extend(ping_url(url));
     let slug = &heartbeat.slug;
     match slug_in_url(slug) {
         _ if slug.is_empty() => {}
-        same if same == *slug => lines.push(field("slug", slug)),
-        encoded => lines.push(field("slug", &format!("{slug}, in URLs {encoded}"))),
+        same if same == *slug => lines.push(field("Slug", slug)),
+        encoded => lines.push(field("Slug", &format!("{slug} (in URLs: {encoded})"))),
     }
     lines
 }
@@ -251,14 +249,14 @@ fn ping_url(url: &Seen) -> Vec<String> {
         Seen::Url(url) => {
             let former = url.former_until_time.is_some();
             let former = former.then(|| field("", &urls::former(url)));
-            let present = field("ping URL", &url.url);
+            let present = field("Ping URL", &url.url);
             std::iter::once(present).chain(former).collect()
         }
         Seen::Hidden => vec![field(
-            "ping URL",
-            "shown to a token of role editor or admin",
+            "Ping URL",
+            "hidden (requires the editor or admin role)",
         )],
-        Seen::Unreadable(why) => words("ping URL", &unreadable(why)),
+        Seen::Unreadable(why) => words("Ping URL", &unreadable(why)),
     }
 }
 
@@ -294,10 +292,10 @@ fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<
     let times = coming(spec, state, now);
     let Some(first) = times.first().copied() else {
         let text = match state.status() {
-            v1::HeartbeatStatus::Paused => "nothing while it is paused",
-            _ => "nothing before the first ping",
+            v1::HeartbeatStatus::Paused => "not expected while paused",
+            _ => "not expected until the first ping arrives",
         };
-        return vec![field("next", text)];
+        return vec![field("Next ping", text)];
     };
     let (overdue, when) = if first >= now {
         (
@@ -311,12 +309,15 @@ fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<
     };
     let Some(cron) = cron(spec) else {
         let due = format::time_text(state.due_time.as_ref());
-        return vec![field("next", &format!("{overdue}{due} UTC, {when}"))];
+        return vec![field("Next ping", &format!("{overdue}{due} UTC, {when}"))];
     };
     let zone = cron.time_zone();
     let mut local = times.iter().map(|time| local(*time, zone));
     let first = local.next().unwrap_or_default();
-    let mut lines = vec![field("next", &format!("{overdue}{first} {zone}, {when}"))];
+    let mut lines = vec![field(
+        "Next ping",
+        &format!("{overdue}{first} {zone}, {when}"),
+    )];
     lines.extend(local.map(|time| field("", &time)));
     lines
 }
@@ -333,8 +334,8 @@ pub(super) fn upcoming(heartbeat: &v1::Heartbeat) -> Vec<String> {
     let times = coming(&spec, &state, now).into_iter().enumerate();
     times
         .map(|(place, time)| match place {
-            0 => format!("next: {} {zone}", local(time, zone)),
-            _ => format!("      {}", local(time, zone)),
+            0 => format!("next ping: {} {zone}", local(time, zone)),
+            _ => format!("           {}", local(time, zone)),
         })
         .collect()
 }
@@ -363,18 +364,18 @@ fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<Strin
         }
         None => "never".to_owned(),
     };
-    lines.push(field("last ping", &last));
+    lines.push(field("Last ping", &last));
     lines.extend(said.map(|said| field("", &output::cut(said, format::COLUMNS - INDENT))));
     if let Some(success) = &state.last_success_time
         && state.last_success_time != state.last_ping_time
     {
         let ago = age(Some(success), now);
-        let text = format!("{} UTC, {ago}: success", format::time_text(Some(success)));
-        lines.push(field("", &text));
+        let text = format!("{} UTC, {ago}", format::time_text(Some(success)));
+        lines.push(field("Last success", &text));
     }
     if let Some(took) = format::span(state.last_run.as_ref()) {
         lines.push(field(
-            "last run",
+            "Last run",
             &format!("took {}", format::lasting(took)),
         ));
     }
@@ -387,18 +388,14 @@ fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<Strin
         let since = format::time_text(run.start_time.as_ref());
         let so_far = format::time(run.start_time.as_ref()).map(|at| now.since(at));
         let so_far = format::lasting(rough(so_far.unwrap_or(Duration::ZERO)));
-        let over = if run.overrun { ", too long" } else { "" };
+        let over = if run.overrun { " (too long)" } else { "" };
         let text = format!("{rid}since {since} UTC, {so_far}{over}");
-        lines.extend(words("running", &text));
+        lines.extend(words("Running", &text));
     }
     if state.never_finished > 0 {
-        let runs = if state.never_finished == 1 {
-            "run"
-        } else {
-            "runs"
-        };
-        let text = format!("{} {runs} that began never finished", state.never_finished);
-        lines.push(field("", &text));
+        let runs = counted(state.never_finished, "run");
+        let text = format!("{runs} started but never finished");
+        lines.push(field("Unfinished", &text));
     }
     lines
 }
@@ -411,11 +408,11 @@ fn marked(pings: &[v1::Ping]) -> Vec<String> {
     if marks.is_empty() {
         return Vec::new();
     }
-    vec![field("pings", &marks), field("", &legend), String::new()]
-}
-
-fn field(label: &str, text: &str) -> String {
-    format!("  {label:<9} {text}")
+    vec![
+        field("Recent pings", &marks),
+        field("", &legend),
+        String::new(),
+    ]
 }
 
 fn words(label: &str, text: &str) -> Vec<String> {

@@ -24,8 +24,8 @@ pub(super) async fn run(
     let url = match urls::seen(client, &heartbeat.id).await? {
         Seen::Url(url) => url,
         Seen::Hidden => {
-            let message = "snippets hold the ping URL, which this token may not see";
-            let hint = "use a token of role editor or admin";
+            let message = "permission denied: snippets contain the ping URL";
+            let hint = "use a token with the editor or admin role";
             return Err(Failure::new(exit::DENIED, message, hint));
         }
         Seen::Unreadable(why) => return Err(why),
@@ -34,8 +34,8 @@ pub(super) async fn run(
     if !tool.is_empty() {
         let tools: Vec<&str> = all.iter().map(|snippet| snippet.tool).collect();
         if !tools.contains(&tool) {
-            let message = format!("--snippets: there is none for `{tool}`");
-            let hint = format!("there are {}", tools.join(", "));
+            let message = format!("--snippets: unknown tool `{tool}`");
+            let hint = format!("use one of: {}", tools.join(", "));
             return Err(Failure::usage(message, hint));
         }
         all.retain(|snippet| snippet.tool == tool);
@@ -54,8 +54,11 @@ fn spec(heartbeat: &v1::Heartbeat) -> Result<HeartbeatSpec, Failure> {
     let checked =
         draft_from_wire(&heartbeat.name, &spec).and_then(|draft| draft.check(&Known::default()));
     checked.map_err(|problems| {
-        let message = format!("{} has a newer form: {problems}", heartbeat.name);
-        let hint = "use the command line of the coordinator's version";
+        let message = format!(
+            "{} uses settings that this version does not support: {problems}",
+            heartbeat.name
+        );
+        let hint = "use the same version of `vigilmon` as the coordinator";
         Failure::new(exit::FAILED, message, hint)
     })
 }

@@ -48,10 +48,10 @@ pub(super) async fn url(client: &Client, name: &str) -> Result<v1::PingUrl, toni
 pub(super) fn former(url: &v1::PingUrl) -> String {
     match &url.former_until_time {
         Some(until) => format!(
-            "the former one counts until {} UTC",
+            "the previous URL is valid until {} UTC",
             format::time_text(Some(until))
         ),
-        None => "the former one counts no more".to_owned(),
+        None => "the previous URL is no longer valid".to_owned(),
     }
 }
 
@@ -61,7 +61,7 @@ pub(super) fn renamed(saved: &v1::Heartbeat) {
         return;
     }
     output::note(&format!(
-        "hint: ping URLs by name with /{} lead to it no more: use /{} in them",
+        "hint: the slug has changed; replace /{} with /{} in slug-based ping URLs",
         slug_in_url(&saved.former_slug),
         slug_in_url(&saved.slug)
     ));
@@ -105,7 +105,7 @@ pub(super) async fn key(args: &KeyArgs, client: &Client, format: Format) -> Resu
     let value = json!({ "key": key.key, "url_prefix": key.url_prefix });
     done(format, &key.key, &value);
     if format == Format::Table {
-        output::note(&format!("ping {}SLUG", key.url_prefix));
+        output::note(&format!("ping URL format: {}SLUG", key.url_prefix));
     }
     Ok(exit::DONE)
 }

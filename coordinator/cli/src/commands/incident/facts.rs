@@ -25,8 +25,8 @@ pub(super) fn expected(facts: &v1::HeartbeatFacts) -> String {
 /// What `incident show` says of it.
 pub(super) fn lines(facts: &v1::HeartbeatFacts) -> [String; 2] {
     [
-        format!("  expected  {}", expected(facts)),
-        format!("  last ping {}", last_ping(facts)),
+        format::field("Schedule", &expected(facts)),
+        format::field("Last ping", &last_ping(facts)),
     ]
 }
 

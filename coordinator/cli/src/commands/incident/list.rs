@@ -11,7 +11,7 @@ use crate::output::{self, GAP};
 /// With less room reasons are left out.
 const REASON_MIN: usize = 10;
 
-const HEAD: [&str; 4] = ["ID", "STATUS", "STARTED (UTC)", "WHAT…"];
+const HEAD: [&str; 4] = ["ID", "STATUS", "STARTED (UTC)", "SUBJECT…"];
 
 /// Prints them.
 pub(super) fn print(all: &[v1::Incident]) {

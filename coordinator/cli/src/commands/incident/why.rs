@@ -56,13 +56,13 @@ fn explain(transition: &v1::Transition) -> Vec<String> {
         lines.extend(votes(region, width));
     }
     if let Some(heartbeat) = &evidence.heartbeat {
-        lines.push(format!("  expected   {}", facts::expected(heartbeat)));
-        lines.push(format!("  last ping  {}", facts::last_ping(heartbeat)));
-        lines.extend(facts::due(heartbeat).map(|due| format!("  due        {due}")));
+        lines.push(format!("  Schedule   {}", facts::expected(heartbeat)));
+        lines.push(format!("  Last ping  {}", facts::last_ping(heartbeat)));
+        lines.extend(facts::due(heartbeat).map(|due| format!("  Due        {due}")));
     }
-    lines.extend(format::wrapped("  rule       ", &evidence.rule));
+    lines.extend(format::wrapped("  Rule       ", &evidence.rule));
     if !evidence.otherwise.is_empty() {
-        lines.extend(format::wrapped("  otherwise  ", &evidence.otherwise));
+        lines.extend(format::wrapped("  Otherwise  ", &evidence.otherwise));
     }
     lines
 }
@@ -211,6 +211,6 @@ mod tests {
         );
         let seen = "us-east  down, confirmed: 503 Service Unavailable; 2s old, 2 in a row";
         assert!(text.contains(seen), "{text}");
-        assert!(text.contains("otherwise  one vote less"), "{text}");
+        assert!(text.contains("Otherwise  one vote less"), "{text}");
     }
 }

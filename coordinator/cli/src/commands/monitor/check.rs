@@ -26,23 +26,26 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
     let parsed = read_new(&args.flags, url);
     if let (Some(target), Some(kind)) = (target, args.flags.kind()) {
         let kind = kind.name();
-        let hint =
-            format!("leave out `{target}` to try {kind} without saving, or leave out {kind}");
-        return Err(Failure::usage("two things to check are given", hint));
+        let hint = format!("remove `{target}` to run an unsaved {kind} check, or remove {kind}");
+        return Err(Failure::usage("more than one target specified", hint));
     }
     // No name has these characters.
     if let Some(target) = target.filter(|target| url.is_none() && target.contains([':', '/'])) {
-        let hint = format!("write http://{target} or https://{target}, or --tcp for a port alone");
+        let hint =
+            format!("use http://{target} or https://{target}, or --tcp to check only a port");
         return Err(Failure::usage(
-            "a URL begins with http:// or https://",
+            "a URL must start with http:// or https://",
             hint,
         ));
     }
     let spec = parsed.errors.or(parsed.message)?;
     let saved_name = target.filter(|_| url.is_none());
     if saved_name.is_some() && !parsed.mask.is_empty() {
-        let hint = "flags go with a URL; change a monitor with `vigilmon monitor edit`";
-        return Err(Failure::usage("a monitor is checked as it is saved", hint));
+        let hint = "check a URL instead, or change the monitor with `vigilmon monitor edit`";
+        return Err(Failure::usage(
+            "flags cannot override the settings of a saved monitor",
+            hint,
+        ));
     }
     let (required, target) = match saved_name {
         Some(name) => {
@@ -177,7 +180,9 @@ fn reason(reason: Option<&v1::Reason>, seen: Option<&v1::Observation>) -> String
     }
 }
 
-const HEAD: [&str; 7] = ["REGION", "OUTCOME", "TOOK", "DNS", "CONNECT", "TLS", "TTFB"];
+const HEAD: [&str; 7] = [
+    "REGION", "OUTCOME", "LATENCY", "DNS", "CONNECT", "TLS", "TTFB",
+];
 
 fn millis(micros: Option<u64>) -> String {
     match micros {
@@ -248,7 +253,7 @@ pub(super) fn print_results(all: &[v1::CheckResult]) {
     });
     output::table(RESULTS_HEAD, brief.collect());
     for hop in hops(all).into_iter().take(HOPS_MAX) {
-        output::note(&format!("it failed behind a redirect to {hop}"));
+        output::note(&format!("the check failed after a redirect to {hop}"));
     }
 }
 
@@ -264,7 +269,7 @@ fn hops(all: &[v1::CheckResult]) -> Vec<&str> {
     hops
 }
 
-const RESULTS_HEAD: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "TOOK", "REASON…"];
+const RESULTS_HEAD: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "LATENCY", "REASON…"];
 /// Most places that are said below a table.
 const HOPS_MAX: usize = 5;
 

@@ -90,7 +90,10 @@ pub(super) fn row(monitor: &v1::Monitor) -> [String; 5] {
     let votes: Vec<String> = ["down", "up", "none"]
         .into_iter()
         .filter(|vote| count(vote) > 0)
-        .map(|vote| format!("{} {vote}", count(vote)))
+        .map(|vote| match vote {
+            "none" => format!("{} missing", count(vote)),
+            _ => format!("{} {vote}", count(vote)),
+        })
         .chain(
             state
                 .reason
@@ -125,45 +128,42 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     let spec = monitor.spec.clone().unwrap_or_default();
     let state = monitor.state.clone().unwrap_or_default();
     let quorum = state.quorum.clone().unwrap_or_default();
+    let status = format::status(state.status);
+    let since = format::time_text(state.since.as_ref());
     let mut lines = vec![
         format!("{} ({})", monitor.name, monitor.id),
-        format!("  target    {}", monitor.target),
-        format!("  kind      {}", monitor.kind),
-        format!(
-            "  state     {} since {} UTC",
-            format::status(state.status),
-            format::time_text(state.since.as_ref()),
-        ),
+        format::field("Target", &monitor.target),
+        format::field("Type", &monitor.kind),
+        format::field("Status", &format!("{status} since {since} UTC")),
     ];
     let failing = failing(&state, &quorum);
     // The reason is often that line, and says no more then.
     let reason = Some(state.reason.clone())
         .filter(|reason| !reason.is_empty() && failing.as_ref() != Some(reason));
     for said in [reason, failing].into_iter().flatten() {
-        lines.extend(format::wrapped("            ", &said));
+        lines.extend(format::wrapped_field("", &said));
     }
     lines.extend(uptime::recent_lines(&monitor.uptime));
     let certificate = format::time(state.certificate_expire_time.as_ref());
     let certificate = certificate.map(|end| certificate::valid_until(end, format::now()));
-    lines.extend(certificate.map(|valid| format!("  cert      {valid}")));
-    lines.push(format!(
-        "  rule      {} ({} of {})",
+    lines.extend(certificate.map(|valid| format::field("Certificate", &valid)));
+    let rule = format!(
+        "{} ({} of {})",
         quorum.rule, quorum.required, quorum.assigned
-    ));
-    lines.push(format!(
-        "  checks    every {}, timeout {}",
-        format::span_text(spec.interval.as_ref()),
-        format::span_text(spec.timeout.as_ref()),
-    ));
+    );
+    lines.extend([
+        format::field("Quorum", &rule),
+        format::field("Interval", &format::span_text(spec.interval.as_ref())),
+        format::field("Timeout", &format::span_text(spec.timeout.as_ref())),
+    ]);
     if let Some(bound) = &monitor.told_within {
         let bound = format::span_text(Some(bound));
         let condition = match state.status() {
             v1::MonitorStatus::Unknown => ", once all regions vote",
             _ => "",
         };
-        lines.push(format!(
-            "            an outage is told within {bound}{condition}"
-        ));
+        let text = format!("an outage is reported within {bound}{condition}");
+        lines.push(format::field("Detection", &text));
     }
     let demands = match &spec.kind {
         Some(v1::monitor_spec::Kind::Http(http)) => {
@@ -176,26 +176,26 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     };
     let (connect_to, demands) = demands;
     if !connect_to.is_empty() {
-        lines.push(format!("  address   {connect_to}"));
+        lines.push(format::field("Connect to", connect_to));
     }
     if !demands.is_empty() {
-        lines.extend(format::filled("demands", demands, "; "));
+        lines.extend(format::filled("Assertions", demands, "; "));
     }
     let tls = spec.kind.as_ref().map(demands::tls_words);
     if let Some(tls) = tls.filter(|words| !words.is_empty()) {
-        lines.extend(format::filled("tls", tls, "; "));
+        lines.extend(format::filled("TLS", tls, "; "));
     }
-    lines.push(format!("  severity  {}", format::severity(spec.severity)));
+    lines.push(format::field("Severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
-        lines.extend(format::filled("labels", labels(&spec), ", "));
+        lines.extend(format::filled("Labels", labels(&spec), ", "));
     }
     if !spec.notify.is_empty() {
-        lines.extend(format::filled("notify", spec.notify.clone(), ", "));
+        lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
     }
     if !state.incident.is_empty() {
-        lines.push(format!("  incident  {}", state.incident));
+        lines.push(format::field("Incident", &state.incident));
     }
-    lines.push("  regions".to_owned());
+    lines.push("  Regions".to_owned());
     let width = state
         .regions
         .iter()
@@ -235,7 +235,7 @@ fn times_lines(times: &[v1::RegionResponseTimes]) -> Vec<String> {
     };
     let mut lines: Vec<String> = times.iter().filter_map(line).collect();
     if !lines.is_empty() {
-        lines.insert(0, "  response times of 24 hours".to_owned());
+        lines.insert(0, "  Response times (last 24 hours)".to_owned());
     }
     lines
 }
@@ -261,7 +261,7 @@ fn region_lines(region: &v1::RegionState, width: usize) -> Vec<String> {
     format::wrapped(&format!("{head}  "), &why)
 }
 
-/// `1 of 4 failing since 10:02 (us-east); 3 needed`, while something fails.
+/// `1 of 4 regions failing since 10:02 (us-east); 3 required`, while something fails.
 fn failing(state: &v1::MonitorState, quorum: &v1::Quorum) -> Option<String> {
     let failing: Vec<&str> = state
         .regions
@@ -273,7 +273,7 @@ fn failing(state: &v1::MonitorState, quorum: &v1::Quorum) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{} of {} failing since {} ({}); {} needed",
+        "{} of {} regions failing since {} ({}); {} required",
         failing.len(),
         quorum.assigned,
         format::clock_text(state.failing_since.as_ref()),
@@ -351,7 +351,7 @@ mod tests {
         let text = lines(&monitor()).join("\n");
         assert!(text.contains("majority (3 of 4)"), "{text}");
         assert!(
-            text.contains("1 of 4 failing since 10:02 (us-east); 3 needed"),
+            text.contains("1 of 4 regions failing since 10:02 (us-east); 3 required"),
             "{text}"
         );
         assert!(
@@ -359,7 +359,7 @@ mod tests {
             "{text}"
         );
         assert!(
-            text.contains("  demands   status 2xx; json $.status == \"ok\""),
+            text.contains("  Assertions    status 2xx; json $.status == \"ok\""),
             "{text}"
         );
         assert!(text.lines().all(|line| line.len() <= 80), "{text}");
@@ -405,7 +405,7 @@ mod tests {
         };
         let lines = times_lines(&[times("ap-southeast", 0), times("us-east", 7)]);
         let expected = [
-            "  response times of 24 hours",
+            "  Response times (last 24 hours)",
             "    us-east       median 84 ms, p95 1212 ms",
         ];
         assert_eq!(lines, expected);
@@ -415,7 +415,7 @@ mod tests {
     #[test]
     fn who_fails_is_said_once() {
         let mut down = monitor();
-        let said = "1 of 4 failing since 10:02 (us-east); 3 needed";
+        let said = "1 of 4 regions failing since 10:02 (us-east); 3 required";
         let state = down.state.get_or_insert_default();
         state.reason = said.to_owned();
         let text = lines(&down).join("\n");

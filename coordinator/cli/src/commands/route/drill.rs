@@ -21,10 +21,10 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
         .flat_map(|one| &one.heard);
     let channels: BTreeSet<&String> = heard.map(|heard| &heard.channel).collect();
     if channels.is_empty() {
-        let hint = format!("`vigilmon route explain {monitor}` says why");
+        let hint = format!("run `vigilmon route explain {monitor}` to see why");
         return Err(Failure::new(
             exit::FAILED,
-            format!("nobody is told when {monitor} fails"),
+            format!("no channel is notified when {monitor} fails"),
             hint,
         ));
     }

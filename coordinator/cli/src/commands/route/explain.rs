@@ -38,11 +38,11 @@ fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
         }
         let (scope, severity) = (scope_word(one.scope), format::severity(one.severity));
         lines.push(match one.event.as_str() {
-            "" => format!("{scope} incidents of {}, {severity}", answer.monitor),
-            event => format!("{event} of {}, {severity}", answer.monitor),
+            "" => format!("{scope} incidents of {} ({severity})", answer.monitor),
+            event => format!("{event} events of {} ({severity})", answer.monitor),
         });
         if one.heard.is_empty() {
-            lines.push("  nobody hears of them".to_owned());
+            lines.push("  no channel is notified".to_owned());
         }
         let names = one
             .heard
@@ -53,13 +53,13 @@ fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
             let channel = &heard.channel;
             let blanks = " ".repeat(width - output::columns(channel));
             lines.push(format!(
-                "  {:<10}{channel}{blanks}  {}",
+                "  {:<12} {channel}{blanks}  {}",
                 when(heard),
                 why(heard)
             ));
         }
         for passed in &one.passed {
-            lines.push(format!("  not by route {}", passed.route));
+            lines.push(format!("  route {} does not match", passed.route));
             let because = passed.because.iter();
             lines.extend(because.map(|b| format!("    {}: {}", b.matcher, b.text)));
         }
@@ -69,7 +69,7 @@ fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
 
 fn when(heard: &v1::HeardBy) -> String {
     match &heard.after {
-        None => "at once".to_owned(),
+        None => "immediately".to_owned(),
         after => format!("after {}", format::span_text(after.as_ref())),
     }
 }
@@ -84,7 +84,7 @@ fn why(heard: &v1::HeardBy) -> String {
         text.push_str("; unless acknowledged");
     }
     if !heard.disabled.is_empty() {
-        text.push_str(&format!("; but the channel is off: {}", heard.disabled));
+        text.push_str(&format!("; the channel is disabled: {}", heard.disabled));
     }
     text
 }
@@ -93,8 +93,8 @@ fn picker(by: &v1::PickedBy) -> Option<String> {
     let text = match by.picker.as_ref()? {
         Picker::Route(route) => format!("route {route}"),
         Picker::Step(step) => format!("route {}, step {}", step.route, step.number),
-        Picker::Notify(()) => "the monitor's own notify".to_owned(),
-        Picker::DefaultRule(()) => "no route and no notify: every channel".to_owned(),
+        Picker::Notify(()) => "the monitor's notify setting".to_owned(),
+        Picker::DefaultRule(()) => "default: all channels (no routes or notify setting)".to_owned(),
     };
     Some(text)
 }

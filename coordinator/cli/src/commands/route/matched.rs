@@ -21,11 +21,11 @@ pub(super) async fn warn(route: &v1::Route, client: &Client) {
         return;
     }
     output::note(&format!(
-        "warning: {} fits no monitor or heartbeat that there is now",
+        "warning: {} does not match any existing monitor or heartbeat",
         route.name
     ));
     output::note(&format!(
-        "hint: compare with `vigilmon monitor list`; change it with `vigilmon route edit {}`",
+        "hint: check `vigilmon monitor list`, then fix the route with `vigilmon route edit {}`",
         quoted(&route.name)
     ));
 }

@@ -23,7 +23,7 @@ pub(super) fn sentence(route: &v1::Route) -> String {
 
 /// Its steps and its reminders.
 fn later(route: &v1::Route) -> Vec<String> {
-    let remind = |after| format!("reminds after {}", format::span_text(Some(after)));
+    let remind = |after| format!("reminder after {}", format::span_text(Some(after)));
     let steps = route.then.iter().map(step);
     steps.chain(route.remind.as_ref().map(remind)).collect()
 }
@@ -31,22 +31,22 @@ fn later(route: &v1::Route) -> Vec<String> {
 /// What `route show` prints.
 pub(super) fn lines(route: &v1::Route) -> Vec<String> {
     let mut lines = vec![route.name.clone()];
-    let mut say = |label: &str, value: String| lines.push(format!("  {label:<10}{value}"));
-    for (label, values) in matchers(route) {
+    let mut say = |label: &str, value: String| lines.push(format::field(label, &value));
+    for (_, label, values) in matchers(route) {
         if !values.is_empty() {
             say(label, values.join(", "));
         }
     }
     if route.scopes.is_empty() {
-        say("scope", "global".to_owned());
+        say("Scope", "global".to_owned());
     }
-    say("to", route.to.join(", "));
+    say("Channels", route.to.join(", "));
     for (place, one) in route.then.iter().enumerate() {
-        say(if place == 0 { "then" } else { "" }, step(one));
+        say(if place == 0 { "Escalation" } else { "" }, step(one));
     }
     if route.remind.is_some() {
         say(
-            "remind",
+            "Reminder",
             format!("after {}", format::span_text(route.remind.as_ref())),
         );
     }
@@ -80,7 +80,7 @@ pub(super) fn to_json(route: &v1::Route) -> Value {
 
 fn step(step: &v1::RouteStep) -> String {
     let after = format::span_text(step.after.as_ref());
-    format!("after {after} {}", step.to.join(", "))
+    format!("after {after} → {}", step.to.join(", "))
 }
 
 fn severities(route: &v1::Route) -> Vec<String> {
@@ -105,7 +105,8 @@ pub(super) fn scope_word(scope: i32) -> String {
     format::word(scope.as_str_name(), "SCOPE_")
 }
 
-fn matchers(route: &v1::Route) -> [(&'static str, Vec<String>); 5] {
+/// Each matcher: its flag name, its label in `route show`, and its values.
+fn matchers(route: &v1::Route) -> [(&'static str, &'static str, Vec<String>); 5] {
     let mut labels: Vec<String> = route
         .labels
         .iter()
@@ -113,22 +114,22 @@ fn matchers(route: &v1::Route) -> [(&'static str, Vec<String>); 5] {
         .collect();
     labels.sort();
     [
-        ("severity", severities(route)),
-        ("label", labels),
-        ("monitor", route.monitors.clone()),
-        ("event", route.events.clone()),
-        ("scope", scopes(route)),
+        ("severity", "Severity", severities(route)),
+        ("label", "Labels", labels),
+        ("monitor", "Monitors", route.monitors.clone()),
+        ("event", "Events", route.events.clone()),
+        ("scope", "Scope", scopes(route)),
     ]
 }
 
 fn matches(route: &v1::Route) -> String {
     let said: Vec<String> = matchers(route)
         .into_iter()
-        .filter(|(_, values)| !values.is_empty())
-        .map(|(name, values)| format!("{name} {}", values.join("|")))
+        .filter(|(_, _, values)| !values.is_empty())
+        .map(|(name, _, values)| format!("{name} {}", values.join("|")))
         .collect();
     if said.is_empty() {
-        "everything global".to_owned()
+        "all global incidents".to_owned()
     } else {
         said.join(", ")
     }

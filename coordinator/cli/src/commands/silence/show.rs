@@ -25,26 +25,26 @@ pub(super) fn title(one: &v1::Silence) -> String {
 
 /// With at most so many windows.
 pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
-    let mut lines = vec![format!("{}, by {}", title(one), one.creator)];
+    let mut lines = vec![format!("{}, created by {}", title(one), one.creator)];
     let mut say = |label: &str, value: &str| {
         if !value.is_empty() {
-            lines.extend(format::wrapped(&format!("  {label:<10}"), value));
+            lines.extend(format::wrapped_field(label, value));
         }
     };
     let matching = one.r#match.clone().unwrap_or_default();
     let labels = labels(&matching)
         .into_iter()
         .map(|(key, value)| format!("{key}={value}"));
-    say("reason", &one.reason);
+    say("Reason", &one.reason);
     if matching == v1::SilenceMatch::default() {
-        say("monitors", "all");
+        say("Monitors", "all");
     }
-    say("monitors", &matching.monitors.join(", "));
-    say("labels", &labels.collect::<Vec<_>>().join(", "));
-    say("severity", &severities(&matching).join(", "));
-    say("channels", &matching.channels.join(", "));
+    say("Monitors", &matching.monitors.join(", "));
+    say("Labels", &labels.collect::<Vec<_>>().join(", "));
+    say("Severity", &severities(&matching).join(", "));
+    say("Channels", &matching.channels.join(", "));
     if one.next.len() > 1 {
-        say("repeats", &one.schedule);
+        say("Repeats", &one.schedule);
     }
     for (place, window) in one.next.iter().take(windows).enumerate() {
         let (start, end) = (local(window.start_time), local(window.end_time));
@@ -61,16 +61,16 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
         );
         say(
             if place == 0 && one.active {
-                "now"
+                "Active"
             } else {
-                "next"
+                "Next"
             },
             &text,
         );
     }
     if one.end_time.is_some() {
         say(
-            "ended",
+            "Ended",
             &local(one.end_time)
                 .strftime(&format!("{DAY_AND_TIME} %Z"))
                 .to_string(),

@@ -24,21 +24,21 @@ const READ_MAX: u64 = 1024 * 1024;
 /// What the readers of a page are told.
 #[derive(Args, Debug)]
 pub(crate) struct PostArgs {
-    /// The page's name or id
+    /// Status page name or ID
     #[arg(value_name = "SLUG")]
     name: String,
-    /// How far the matter is: investigating, identified, monitoring or resolved
+    /// Status of the notice: investigating, identified, monitoring or resolved
     #[arg(
         long,
-        value_name = "WORD",
+        value_name = "STATUS",
         required_unless_present = "remove",
         ignore_case = true,
         hide_possible_values = true,
         value_parser = PossibleValuesParser::new(PostStatus::ALL.map(PostStatus::as_str))
     )]
     status: Option<String>,
-    /// What readers should know, at most 4,000 characters; URLs become links. @FILE reads a file, - standard
-    /// input
+    /// Text of the post, at most 4,000 characters. URLs become links. Use @FILE to read it from a
+    /// file, or - to read it from standard input
     #[arg(
         long,
         value_name = "TEXT",
@@ -46,7 +46,7 @@ pub(crate) struct PostArgs {
         allow_hyphen_values = true
     )]
     text: Option<String>,
-    /// Take back the post of this number instead, as `status-page show` has it
+    /// Remove the post with this number, as listed by `status-page show`
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["status", "text"])]
     remove: Option<u64>,
 }
@@ -80,8 +80,8 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
     if format == Format::Table && status != Some(PostStatus::Resolved) {
         let name = shell_word(&args.name);
         output::note(&format!(
-            "hint: the page does not say that all is well until `vigilmon status-page post {name} --status resolved \
-             --text TEXT`"
+            "hint: the page does not show as operational until you run \
+             `vigilmon status-page post {name} --status resolved --text TEXT`"
         ));
     }
     Ok(code)
@@ -100,7 +100,7 @@ async fn remove(
     };
     client.status_pages().delete_post(request).await?;
     let value = json!({ "name": args.name, "number": number, "removed": true });
-    let text = format!("removed post {number} of {}", args.name);
+    let text = format!("removed post {number} from {}", args.name);
     Ok(done(format, &text, &value))
 }
 
@@ -109,7 +109,7 @@ fn read(given: &str) -> Result<String, Failure> {
     if let Some(path) = given.strip_prefix('@') {
         let text = context::file("--text", path, READ_MAX);
         return text.map_err(|failure| Failure {
-            hint: "@ begins the name of a file; a text that begins with it goes through --text -"
+            hint: "@ introduces a file name; to post text that starts with @, pipe it to --text -"
                 .to_owned(),
             ..failure
         });
@@ -122,7 +122,7 @@ fn read(given: &str) -> Result<String, Failure> {
     let input = std::io::stdin().take(READ_MAX + 1).read_to_end(&mut bytes);
     input.map_err(|error| wrong(&format!("cannot be read: {error}")))?;
     if bytes.len() as u64 > READ_MAX {
-        return Err(wrong("is longer than 1 MiB"));
+        return Err(wrong("is larger than 1 MiB"));
     }
     let text = text::decode(&bytes).map_err(|error| wrong(&error.to_string()))?;
     Ok(text.into_owned())

@@ -1,6 +1,7 @@
 //! A status page as it is shown.
 
 use serde_json::{Value, json};
+use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{EntryParts, Logo, LogoKind};
 use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
@@ -25,38 +26,39 @@ pub(super) fn row(page: &v1::StatusPage) -> [String; 4] {
 pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     let mut lines = format::wrapped(&format!("{}: ", page.name), &page.title);
     let mut say = |label: &str, value: &str| {
-        lines.extend(format::wrapped(&format!("  {label:<10}"), value));
+        lines.extend(format::wrapped_field(label, value));
     };
-    say("url", &page.url);
+    say("URL", &page.url);
     if page.monitors.is_empty() {
-        say("shows", "nothing");
+        say("Entries", "none");
     }
     for (place, entry) in page.monitors.iter().enumerate() {
-        say(if place == 0 { "shows" } else { "" }, entry);
+        say(if place == 0 { "Entries" } else { "" }, entry);
     }
     if let Some(logo) = logo(page) {
         let kind = match logo.kind {
             LogoKind::Png => "PNG",
             LogoKind::Svg => "SVG",
         };
-        say("logo", &format!("{kind}, {} bytes", logo.bytes.len()));
+        say("Logo", &format!("{kind}, {} bytes", logo.bytes.len()));
     }
     if !page.accent.is_empty() {
-        say("accent", &page.accent);
+        say("Accent color", &page.accent);
     }
-    say("language", &language(page));
+    say("Language", &language(page));
     if !page.host.is_empty() {
-        say("host", &page.host);
+        say("Custom domain", &page.host);
     }
     if page.posts.is_empty() {
-        say("posts", "none");
+        say("Posts", "none");
         return lines;
     }
-    lines.push("  posts".to_owned());
+    lines.push("  Posts".to_owned());
     lines.extend(page.posts.iter().take(POSTS_SHOWN).flat_map(post::lines));
     let older = page.posts.len().saturating_sub(POSTS_SHOWN);
     if older > 0 {
-        lines.push(format!("    {older} older: -o json has all"));
+        let older = counted(older, "older post");
+        lines.push(format!("    {older} not shown; use -o json to list all"));
     }
     lines
 }
@@ -124,11 +126,14 @@ mod tests {
         assert_eq!(lines.iter().find(is_wide), None);
         let has = |text: &str| lines.iter().any(|line| line == text);
         assert!(
-            has("  shows     Core/api=Public API") && has("            shop"),
+            has("  Entries       Core/api=Public API") && has("                shop"),
             "{lines:#?}"
         );
         assert!(has("      3  - UTC  identified") && !has("      2  - UTC  identified"));
-        assert_eq!(lines.last().unwrap(), "    2 older: -o json has all");
+        assert_eq!(
+            lines.last().unwrap(),
+            "    2 older posts not shown; use -o json to list all"
+        );
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use clap::{Command, CommandFactory};
 
+pub(crate) use vigilmon_coordinator::arguments::version;
+
 /// The command lines of `vigilmon-agent` and `vigilmon-coordinator`.
 pub(in crate::commands) fn command_lines() -> [Command; 2] {
     [

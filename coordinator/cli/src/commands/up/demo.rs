@@ -38,7 +38,7 @@ pub(super) async fn prepare(demo: &Demo) -> anyhow::Result<DemoJob> {
     let heartbeat = heartbeat(demo).await?;
     let ping_url = demo
         .ping_url(&heartbeat)
-        .with_context(|| format!("the ping URL of {HEARTBEAT} cannot be opened"))?;
+        .with_context(|| format!("cannot decrypt the ping URL of {HEARTBEAT}"))?;
     DemoJob::new(base, ping_url)
 }
 

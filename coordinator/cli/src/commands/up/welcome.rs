@@ -19,14 +19,14 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
     let public = app.public_url.as_str().trim_end_matches('/');
     let mut lines = vec!["Vigilmon is ready.".to_owned(), String::new()];
     if app.demo.is_some() {
-        lines.extend(row("Demonstration", &format!("{public}/demo")));
+        lines.extend(row("Demo", &format!("{public}/demo")));
     }
     lines.extend(row("Dashboard", &format!("{public}/")));
     lines.extend(sign_in(app));
     lines.extend(row("gRPC", &format!("https://{}", app.grpc)));
     lines.extend(row("Regions", &regions));
-    lines.extend(row("May reach", &reaches(addresses)));
-    lines.extend(row("Data", &app.data.display().to_string()));
+    lines.extend(row("Can reach", &reaches(addresses)));
+    lines.extend(row("Data directory", &app.data.display().to_string()));
     let context = app.context.display();
     lines.extend([
         String::new(),
@@ -35,7 +35,7 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
         "  vigilmon monitor add my-site --http https://example.com".to_owned(),
         "  vigilmon monitor list".to_owned(),
         String::new(),
-        "Ctrl-C stops it; a second start finds everything again.".to_owned(),
+        "Press Ctrl-C to stop. Your data is kept for the next start.".to_owned(),
     ]);
     output::lines(&lines);
 }
@@ -47,7 +47,7 @@ fn sign_in(app: &App) -> Vec<String> {
     }
     match app.sign_in_link() {
         Ok(link) => {
-            let mut lines = row("Sign in", "once, within 10 minutes:");
+            let mut lines = row("Sign in", "single-use link, valid for 10 minutes:");
             lines.push(format!("    {link}"));
             lines
         }
@@ -60,7 +60,7 @@ fn reaches(addresses: &AddressPolicy) -> String {
         [] => "public addresses only".to_owned(),
         nets => {
             let nets: Vec<String> = nets.iter().map(ToString::to_string).collect();
-            format!("public addresses, and {}", nets.join(", "))
+            format!("public addresses and {}", nets.join(", "))
         }
     }
 }
@@ -88,10 +88,10 @@ mod tests {
 
     #[test]
     fn a_long_value_goes_on_below_itself() {
-        let rows = row("May reach", &reaches(&AddressPolicy::local()));
+        let rows = row("Can reach", &reaches(&AddressPolicy::local()));
         assert!(rows.len() > 1, "{rows:?}");
         assert!(rows.iter().all(|line| line.len() <= WIDTH), "{rows:?}");
-        assert!(rows[0].starts_with("  May reach      public addresses, and 127"));
+        assert!(rows[0].starts_with("  Can reach      public addresses and 127"));
         assert!(rows[1].starts_with(&" ".repeat(INDENT)));
         assert_eq!(row("Data", "/a b"), ["  Data           /a b"]);
     }

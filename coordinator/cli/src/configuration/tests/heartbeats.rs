@@ -76,18 +76,18 @@ fn what_is_wrong_with_a_schedule_is_said_with_its_places() {
     assert_eq!(
         said,
         [
-            "a.yaml:4:5: heartbeat both: cron: a heartbeat has one schedule, and `every` is given at a.yaml:3:5; leave one of them out",
+            "a.yaml:4:5: heartbeat both: cron: a heartbeat can have only one schedule, and `every` is already specified at a.yaml:3:5; remove one of them",
             "a.yaml:5:5: heartbeat neither: a heartbeat needs a schedule: every, cron",
-            "a.yaml:6:29: heartbeat zone: tz: belongs to `cron`; leave it out, or give `cron`",
-            "a.yaml:7:18: heartbeat typo: evry: `evry` is no key of a heartbeat; did you mean `every`?",
-            "a.yaml:8:25: heartbeat bare: every: `3600` has no unit; write 3600s, 3600m, 3600h or 3600d",
-            "a.yaml:8:42: heartbeat bare: post_only: true or false is expected, not `maybe`",
-            "a.yaml:9:30: heartbeat token: tz: belongs to `cron`; leave it out, or give `cron`",
-            "a.yaml:9:39: heartbeat token: token: `token` is no key of a heartbeat: name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify",
-            "a.yaml:9:56: heartbeat token: grace: `5` has no unit; write 5s, 5m, 5h or 5d",
+            "a.yaml:6:29: heartbeat zone: tz: requires `cron`; remove it or specify `cron`",
+            "a.yaml:7:18: heartbeat typo: evry: unknown heartbeat key `evry`; did you mean `every`?",
+            "a.yaml:8:25: heartbeat bare: every: `3600` has no unit; use 3600s, 3600m, 3600h or 3600d",
+            "a.yaml:8:42: heartbeat bare: post_only: expected true or false, found `maybe`",
+            "a.yaml:9:30: heartbeat token: tz: requires `cron`; remove it or specify `cron`",
+            "a.yaml:9:39: heartbeat token: token: unknown heartbeat key `token`; valid keys are name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify",
+            "a.yaml:9:56: heartbeat token: grace: `5` has no unit; use 5s, 5m, 5h or 5d",
             "a.yaml:10:5: heartbeat bad: a heartbeat needs a schedule: every, cron",
-            "a.yaml:10:17: heartbeat bad: token: `token` is no key of a heartbeat: name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify",
-            "a.yaml:11:36: heartbeat empty: tz: is empty; give a value, or leave the key out",
+            "a.yaml:10:17: heartbeat bad: token: unknown heartbeat key `token`; valid keys are name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify",
+            "a.yaml:11:36: heartbeat empty: tz: is empty; specify a value or remove the key",
         ]
     );
 }
@@ -104,8 +104,8 @@ fn monitors_and_heartbeats_share_their_names() {
     assert_eq!(
         said.problems.lines(),
         [
-            "b.yaml:1:19: monitor api: name: is that of a heartbeat at a.yaml:1:21; monitors and heartbeats share their names: take another",
-            "b.yaml:2:21: heartbeat api: is given twice; first at a.yaml:1:21",
+            "b.yaml:1:19: monitor api: name: already used by the heartbeat at a.yaml:1:21; monitors and heartbeats share one namespace, so choose another name",
+            "b.yaml:2:21: heartbeat api: duplicate name; first defined at a.yaml:1:21",
         ]
     );
 }
@@ -130,7 +130,7 @@ fn what_the_coordinator_finds_of_heartbeats_is_led_back_to_its_place() {
         problem("heartbeats[0].name", "`api` is a monitor"),
         problem(
             "heartbeats[0].cron",
-            "`99 * * * *` is no cron expression: 99",
+            "`99 * * * *` is not a valid cron expression: 99",
         ),
         problem("heartbeats[0].notify", "channel `nobody` does not exist"),
         problem("heartbeats[1].every", "a heartbeat needs a schedule"),
@@ -139,9 +139,9 @@ fn what_the_coordinator_finds_of_heartbeats_is_led_back_to_its_place() {
         read.problems.lines(),
         [
             "a.yaml:2:11: heartbeat api: name: `api` is a monitor",
-            "a.yaml:3:11: heartbeat api: cron: `99 * * * *` is no cron expression: 99",
+            "a.yaml:3:11: heartbeat api: cron: `99 * * * *` is not a valid cron expression: 99",
             "a.yaml:4:19: heartbeat api: notify: channel `nobody` does not exist",
-            "a.yaml:5:18: heartbeat typo: evry: `evry` is no key of a heartbeat; did you mean `every`?",
+            "a.yaml:5:18: heartbeat typo: evry: unknown heartbeat key `evry`; did you mean `every`?",
         ]
     );
 }
@@ -181,7 +181,11 @@ fn the_schema_knows_either_schedule() {
     let heartbeat = &schema["properties"]["heartbeats"]["items"];
     assert_eq!(
         heartbeat["oneOf"],
-        serde_json::json!([{ "required": ["every"] }, { "required": ["cron"] }])
+        serde_json::json!([
+            { "required": ["every"] },
+            { "required": ["interval"] },
+            { "required": ["cron"] },
+        ])
     );
     assert_eq!(
         heartbeat["dependentRequired"],

@@ -48,7 +48,7 @@ heartbeats:
 #[test]
 fn a_map_of_names_is_no_list() {
     let said = wrong("monitors:\n  api: {http: {url: x}}\n");
-    let expected = "a.yaml:2:3: monitors: a list is expected; begin each item with `- name:`";
+    let expected = "a.yaml:2:3: monitors: expected a list; start each item with `- name:`";
     assert_eq!(said, [expected]);
 }
 
@@ -76,11 +76,11 @@ fn an_empty_variable_is_no_secret_and_no_secret_is_shown() {
     let said = read.problems.lines();
     assert_eq!(said.len(), 2, "{said:?}");
     assert!(
-        said[0].contains("http.bearer: the variable is empty"),
+        said[0].contains("http.bearer: the environment variable is empty"),
         "{said:?}"
     );
     assert!(
-        said[1].contains("http.bearer: has several lines"),
+        said[1].contains("http.bearer: contains multiple lines"),
         "{said:?}"
     );
     assert!(!said.concat().contains("hunter"), "{said:?}");
@@ -94,46 +94,53 @@ fn an_empty_variable_is_no_secret_and_no_secret_is_shown() {
 
 #[test]
 fn a_character_that_looks_like_another_is_named_with_its_place() {
-    for (text, place, named) in [
+    for (text, place, named, remedy) in [
         (
             "heartbeats:\n  - name:\u{a0}nightly\n    every: 25h\n",
             "2:10",
-            "a no-break space (U+00A0): write an ordinary space",
+            "a no-break space (U+00A0)",
+            "replace it with a regular space",
         ),
         (
             "heartbeats:\n\u{a0}\u{a0}- name: nightly\n",
             "2:1",
             "a no-break space (U+00A0)",
+            "replace it with a regular space",
         ),
         (
             "heartbeats:\n  - name: a\n    every: 25h\u{200b}\n",
             "3:15",
-            "a character without width (U+200B): leave it out",
+            "a zero-width character (U+200B)",
+            "remove it",
         ),
         (
             "heartbeats:\n  - name: a\n    \u{1b}[32mevery: 25h\n",
             "3:5",
-            "a colour code",
+            "a terminal escape character (U+001B)",
+            "remove it",
         ),
         (
             "heartbeats:\n  - name: a\n    every：25h\n",
             "3:10",
-            "a full-width character (U+FF1A): write `:`",
+            "a full-width character (U+FF1A)",
+            "replace it with `:`",
         ),
         (
             "heartbeats:\n  - name: a\n    every: “25h”\n",
             "3:12",
-            "a typographic quote (U+201C): write `\"`",
+            "a typographic quote (U+201C)",
+            "replace it with `\"`",
         ),
         (
             "heartbeats:\n  – name: a\n",
             "2:3",
-            "a typographic dash (U+2013): write `-`",
+            "a typographic dash (U+2013)",
+            "replace it with `-`",
         ),
     ] {
         let said = wrong(text).join("\n");
         assert!(
-            said.contains(&format!("{place} is {named}")),
+            said.contains(&format!("found {named} at {place}: {remedy}")),
             "{text:?}: {said}"
         );
     }
@@ -151,7 +158,7 @@ fn a_template_that_was_not_rendered_is_named() {
         "heartbeats:\n  - name: a\n    every: \"{{ every }}\"\n",
     ] {
         let said = wrong(text).join("\n");
-        let named = "looks like a template that was not rendered: render it first";
+        let named = "looks like an unrendered template: render it first";
         assert!(said.contains(named), "{text:?}: {said}");
     }
     let said = wrong("heartbeats:\n  - name: a # {{ s }}\n    evry: 25h\n").join("\n");
@@ -174,21 +181,24 @@ fn refused_url(url: &str, message: &str, remedy: &str) -> Vec<String> {
 fn a_variable_that_is_not_set_is_said_once() {
     let said = refused_url(
         "\"${SHOP_URL}\"",
-        "`${SHOP_URL}` is no URL",
-        "write https://…",
+        "`${SHOP_URL}` is not a valid URL",
+        "use https://…",
     );
     assert_eq!(said.len(), 1, "{said:?}");
     assert!(
-        said[0].contains("the variable SHOP_URL is not set"),
+        said[0].contains("environment variable SHOP_URL is not set"),
         "{said:?}"
     );
-    let said = refused_url("\"$${x}\"", "`${x}` is no URL", "write https://…");
-    assert!(said.len() == 1 && said[0].contains("is no URL"), "{said:?}");
+    let said = refused_url("\"$${x}\"", "`${x}` is not a valid URL", "use https://…");
+    assert!(
+        said.len() == 1 && said[0].contains("is not a valid URL"),
+        "{said:?}"
+    );
 }
 
 #[test]
 fn a_character_that_a_message_names_has_one_remedy() {
-    let said = refused_url("Ana’s", "wrong", "leave out `’`");
+    let said = refused_url("Ana’s", "wrong", "remove `’`");
     assert!(said.len() == 1 && !said[0].contains("U+2019"), "{said:?}");
 }
 

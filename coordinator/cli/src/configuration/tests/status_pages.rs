@@ -88,8 +88,8 @@ fn a_logo_that_is_none_is_said_with_its_place_and_once() {
     assert_eq!(
         said[1..],
         [
-            "conf/a.yaml:6:48: status page b: logo: notes.txt: it is neither a PNG nor an SVG; give an SVG or PNG file",
-            "conf/a.yaml:7:48: status page c: logo: a text is expected, not a list",
+            "conf/a.yaml:6:48: status page b: logo: notes.txt: the image is not a PNG or SVG; specify an SVG or PNG file",
+            "conf/a.yaml:7:48: status page c: logo: expected a string, found a list",
         ]
     );
 }
@@ -104,7 +104,7 @@ fn small_files_cannot_name_more_pictures_than_fit() {
     let read = read_in(folder.path(), &format!("status_pages:\n{pages}"));
     let said = read.problems.lines();
     assert!(
-        said[0].contains("all pictures together are too large"),
+        said[0].contains("the combined size of the logos is too large"),
         "{said:?}"
     );
     assert!((50..150).contains(&said.len()), "{}", said.len());
@@ -124,13 +124,13 @@ fn an_entry_that_the_coordinator_does_not_know_is_led_back_to_its_place() {
     )]);
     read.problems.take_coordinators(vec![v1::ConfigProblem {
         field: "status_pages[0].monitors".to_owned(),
-        message: "there is no monitor or heartbeat `shpo`".to_owned(),
+        message: "monitor or heartbeat `shpo` does not exist".to_owned(),
         remedy: "add it first".to_owned(),
     }]);
     assert_eq!(
         read.problems.lines(),
         [
-            "a.yaml:6:9: status page acme: monitors: there is no monitor or heartbeat `shpo`; add it first"
+            "a.yaml:6:9: status page acme: monitors: monitor or heartbeat `shpo` does not exist; add it first"
         ]
     );
 }

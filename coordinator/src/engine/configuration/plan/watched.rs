@@ -106,14 +106,14 @@ impl Planner<'_> {
             if *other == kind {
                 return self.twice(at, name.as_str());
             }
-            let message = format!("`{name}` is the name of {first} too");
-            let remedy = "monitors and heartbeats share their names: take another";
+            let message = format!("`{name}` is already used by {first}");
+            let remedy = "use a name that is unique across monitors and heartbeats";
             return self.problems.add(field, message, remedy);
         }
         if let Some(other) = other_kind(self.input.on, kind, &name) {
             let (kind, other) = (kind.as_str(), other.as_str());
-            let message = format!("`{name}` is a {other} that exists, and cannot become a {kind}");
-            let remedy = format!("take another name, or remove the {other} first");
+            let message = format!("`{name}` is an existing {other} and cannot become a {kind}");
+            let remedy = format!("use a different name, or remove the {other} first");
             self.problems.add(field, message, remedy);
         }
         seen.insert(name, (kind, at.to_owned()));
@@ -190,9 +190,9 @@ impl Planner<'_> {
     /// What has all of these labels goes, unless it was named.
     fn prune(&mut self, labels: &BTreeMap<String, String>, seen: &Seen) {
         if labels.is_empty() {
-            let remedy = "name at least one";
+            let remedy = "specify at least one label";
             self.problems
-                .add("prune.labels", "no label says what may go", remedy);
+                .add("prune.labels", "no label selects what to prune", remedy);
             return;
         }
         let goes = |name: &Name, of: &BTreeMap<String, String>| {

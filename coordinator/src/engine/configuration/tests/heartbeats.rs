@@ -90,7 +90,7 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
         panic!("{problems}");
     };
     assert_eq!(problem.field, "heartbeats[0].name");
-    assert_eq!(problem.message, "`api` is the name of monitors[1] too");
+    assert_eq!(problem.message, "`api` is already used by monitors[1]");
 
     let twice = with_heartbeats(vec![heartbeat("a"), heartbeat("a")]);
     let said = fields(planned(&Configuration::default(), &twice));
@@ -118,10 +118,10 @@ fn a_monitor_does_not_become_a_heartbeat_nor_back() {
     assert_eq!(
         said,
         [
-            "monitors[0].name: `job` is a heartbeat that exists, and cannot become a monitor; \
-             take another name, or remove the heartbeat first",
-            "heartbeats[0].name: `api` is a monitor that exists, and cannot become a heartbeat; \
-             take another name, or remove the monitor first",
+            "monitors[0].name: `job` is an existing heartbeat and cannot become a monitor; use a \
+             different name, or remove the heartbeat first",
+            "heartbeats[0].name: `api` is an existing monitor and cannot become a heartbeat; use \
+             a different name, or remove the monitor first",
         ]
     );
     turned.prune = Some(labels("web"));
@@ -219,15 +219,15 @@ fn a_new_heartbeat_takes_the_slug_of_none_that_there_will_be() {
         [
             (
                 "heartbeats[0].name",
-                "`db.backup` has the slug `db-backup` in ping URLs, as heartbeat `db backup` has"
+                "`db.backup` has the same ping URL slug (`db-backup`) as heartbeat `db backup`"
             ),
             (
                 "heartbeats[2].name",
-                "`X` has the slug `x` in ping URLs, as heartbeat `x` has"
+                "`X` has the same ping URL slug (`x`) as heartbeat `x`"
             ),
             (
                 "heartbeats[5].name",
-                "`a b` has the slug `a-b` in ping URLs, as heartbeat `a.b` has"
+                "`a b` has the same ping URL slug (`a-b`) as heartbeat `a.b`"
             ),
         ]
     );

@@ -82,7 +82,7 @@ async fn who_is_due_while_the_connection_limit_stays_reached_is_told_of_at_once(
     let incident = scene.only_incident();
     assert_eq!(incident.reason.code, ReasonCode::OwnDowntime);
     let text = &incident.reason.text;
-    assert!(text.contains("has had no connection free"), "{text}");
+    assert!(text.contains("has been at its connection limit"), "{text}");
     assert!(text.contains("1 heartbeat was due since"), "{text}");
     assert_eq!(incident.started_at, since);
     scene.pass(secs(60)).await;
@@ -99,7 +99,7 @@ async fn who_is_due_while_the_connection_limit_stays_reached_is_told_of_at_once(
     scene
         .until("it is over", || {
             let text = scene.only_incident().reason.text.clone();
-            text.contains("no ping could be heard from")
+            text.contains("could not receive pings from")
         })
         .await;
     let unobserved = scene.engine.heartbeat_views(Some(vec![first])).await;

@@ -37,7 +37,10 @@ async fn what_was_due_while_we_were_down_is_listed_and_alarms_nobody() {
     let incident = own_downtime(&scene).unwrap();
     assert_eq!(affected(&incident), ["nightly"]);
     assert!(
-        incident.reason.text.contains("1 heartbeat was due then"),
+        incident
+            .reason
+            .text
+            .contains("1 heartbeat was due in that period"),
         "{}",
         incident.reason.text
     );
@@ -194,7 +197,9 @@ async fn however_many_are_listed_there_is_one_message_that_counts_them() {
     let rows = scene.rows();
     assert_eq!(rows.len(), 1);
     assert!(
-        rows[0].body.contains("1500 heartbeats were due then"),
+        rows[0]
+            .body
+            .contains("1500 heartbeats were due in that period"),
         "{}",
         rows[0].body
     );

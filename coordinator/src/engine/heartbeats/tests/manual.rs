@@ -45,7 +45,7 @@ async fn monitors_and_heartbeats_share_one_name_space() {
         other => panic!("{other}"),
     };
     let refused = scene.try_create("api", every(60)).await.unwrap_err();
-    assert_eq!(refused.to_string(), "monitor `api` exists already");
+    assert_eq!(refused.to_string(), "monitor `api` already exists");
     assert_eq!(taken(refused), Object::Monitor);
     let refused = scene.try_create("nightly", every(60)).await.unwrap_err();
     assert_eq!(taken(refused), Object::Heartbeat);
@@ -202,7 +202,7 @@ async fn a_replaced_token_counts_for_a_while_and_is_not_dropped_by_a_further_rot
     let CommandError::Refused { message, hint } = refused else {
         panic!("{refused}");
     };
-    assert!(message.contains("still counts until 20"), "{message}");
+    assert!(message.contains("is still valid until 20"), "{message}");
     assert!(hint.contains("--overlap 0s"), "{hint}");
     assert!(found("nightly") && found("second") && !found("third"));
     scene.pass(secs(10)).await;

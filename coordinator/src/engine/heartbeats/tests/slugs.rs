@@ -56,9 +56,9 @@ async fn no_heartbeat_takes_the_slug_of_another() {
     assert_eq!(
         added.unwrap_err().to_string().lines().collect::<Vec<_>>(),
         [
-            "severity: `foo` is no severity; write critical, warning or info",
-            "name: `DB.backup` has the slug `db-backup` in ping URLs, as heartbeat `db backup` has; \
-             take a name that differs from it in more than case, spaces and punctuation",
+            "severity: `foo` is not a valid severity; use critical, warning or info",
+            "name: `DB.backup` has the same ping URL slug (`db-backup`) as heartbeat `db \
+             backup`; choose a name that differs in more than case, spaces and punctuation",
         ],
         "beside all else that is wrong"
     );

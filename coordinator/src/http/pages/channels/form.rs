@@ -30,40 +30,40 @@ static LAYOUT: Layout = Layout {
                 look("name", "Name").like("on-call").hint(""),
                 look("slack.url", "Webhook URL")
                     .like("https://hooks.slack.com/services/…")
-                    .hint("Of an incoming webhook of Slack, or of a service that takes the same."),
+                    .hint("The URL of a Slack incoming webhook, or of a Slack-compatible service."),
                 look("discord.url", "Webhook URL")
                     .like("https://discord.com/api/webhooks/…")
-                    .hint("In Discord: Edit channel, Integrations, Webhooks, Copy webhook URL."),
+                    .hint("In Discord: Edit Channel > Integrations > Webhooks > Copy Webhook URL."),
                 look("pagerduty.key", "Integration key"),
                 look("telegram.token", "Bot token").like("123456:ABC-DEF…"),
-                look("telegram.chat", "Chat").like("-1001234567890"),
+                look("telegram.chat", "Chat ID").like("-1001234567890"),
                 look("teams.url", "Workflow URL"),
                 look("ntfy.url", "Topic URL").like("https://ntfy.sh/…"),
                 look("webhook.url", "URL")
                     .like("https://example.com/hooks/vigilmon")
-                    .hint("Each message is a POST, signed as Standard Webhooks are."),
-                look("email.to", "Addresses")
+                    .hint("Notifications are POST requests with a Standard Webhooks signature."),
+                look("email.to", "Recipients")
                     .like("ops@example.com")
-                    .hint("One in a line."),
+                    .hint("One email address per line."),
             ],
         },
         Group {
-            title: "More",
+            title: "Advanced",
             looks: &[
                 look("webhook.secret", "Signing secret")
                     .like("whsec_…")
-                    .hint("One is made, and shown once, when you leave this empty."),
+                    .hint("Leave empty to generate a secret. It is shown only once."),
                 look("webhook.template", "Template")
                     .like("{\"text\": {{ title }}}")
-                    .hint("Makes the body. Kept as a secret: it is not shown again."),
+                    .hint("Template for the request body. It is stored as a secret and not shown again."),
                 look("webhook.header", "Headers")
                     .like("Authorization: Bearer …")
-                    .hint("One in a line."),
-                look("pagerduty.url", "URL").like("https://events.eu.pagerduty.com/v2/enqueue"),
-                look("telegram.url", "URL"),
-                look("fallback", "Fallback")
+                    .hint("One per line."),
+                look("pagerduty.url", "API URL").like("https://events.eu.pagerduty.com/v2/enqueue"),
+                look("telegram.url", "API URL"),
+                look("fallback", "Fallback channel")
                     .channels()
-                    .hint("Gets a copy of what this channel cannot deliver."),
+                    .hint("Receives a copy of notifications that this channel cannot deliver."),
             ],
         },
     ],

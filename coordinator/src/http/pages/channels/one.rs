@@ -159,15 +159,15 @@ pub(crate) async fn act(
             Err(error) => Err(error),
         },
         "remove" if !given.is_given() => {
-            let text = "Tick the box to remove a channel.";
-            return refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "");
+            let text = "Select the confirmation checkbox to delete this channel.";
+            return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
         }
         "remove" => match engine.remove_channel(by(&user), &own).await {
             Ok(()) => return see_other(LIST),
             Err(error) => Err(error),
         },
         _ => {
-            let text = "There is no such action.";
+            let text = "Unknown action.";
             return refused(StatusCode::NOT_FOUND, "Not found", text, "");
         }
     };

@@ -142,7 +142,7 @@ fn what_cannot_be_read_is_said_at_its_field_and_stays_there() {
     let mut problems = Problems::none();
     let spec = form.read(&given, None, &mut problems);
     assert!(matches!(spec.kind, Some(v1::monitor_spec::Kind::Http(_))));
-    problems.add("http.json", "is wrong", "write --json '$.a == 1'");
+    problems.add("http.json", "is wrong", "use --json '$.a == 1'");
     problems.add("spec", "is too long", "");
     let fields = form.fields(&given, &lists(), &problems);
     assert_eq!(fields.others, ["spec: is too long"]);
@@ -151,7 +151,7 @@ fn what_cannot_be_read_is_said_at_its_field_and_stays_there() {
         "id=\"every-wrong\"",
         "id=\"failures-wrong\"",
         "id=\"labels-wrong\"",
-        "is wrong; write json &#39;$.a == 1&#39;",
+        "is wrong; use json &#39;$.a == 1&#39;",
     ] {
         assert!(shown.contains(wrong), "{wrong}: {shown}");
     }
@@ -170,7 +170,7 @@ fn whoever_fills_in_a_form_is_told_of_no_flag_and_no_command() {
     let remedy = "add it first with `vigilmon channel add`";
     problems.add("to", "channel `boss` does not exist", remedy);
     let shown = form.fields(&given, &lists(), &problems).to_string();
-    assert!(shown.contains("write a time such as 15m"), "{shown}");
+    assert!(shown.contains("enter a delay such as 15m"), "{shown}");
     assert!(shown.contains("add it first under Alerts"), "{shown}");
     assert!(!shown.contains("CHANNEL") && !shown.contains("vigilmon"));
 }
@@ -204,11 +204,8 @@ fn a_picture_that_changes_is_named_and_not_written_out() {
         changes.map(|one| (one.from, one.to)).collect::<Vec<_>>()
     };
     let pair = |a: &str, b: &str| vec![(a.to_owned(), b.to_owned())];
-    assert_eq!(
-        said("data:1", "data:2"),
-        pair("a picture", "another picture")
-    );
-    assert_eq!(said("data:1", ""), pair("a picture", "–"));
+    assert_eq!(said("data:1", "data:2"), pair("current image", "new image"));
+    assert_eq!(said("data:1", ""), pair("current image", "–"));
     assert_eq!(said("data:1", "data:1"), []);
 }
 
@@ -250,11 +247,7 @@ fn what_an_edit_changes_is_said_with_names_and_without_secrets() {
         .collect();
     assert_eq!(
         said,
-        [
-            "Name: a → b",
-            "Url: … → another value",
-            "Fallback: – → on-call"
-        ]
+        ["Name: a → b", "Url: … → new value", "Fallback: – → on-call"]
     );
 }
 
@@ -274,8 +267,5 @@ fn passwords_and_keys_that_were_typed_are_not_repeated_as_changes() {
     ]);
     let changes = form.changes(("a", &stored), ("a", &wanted), &lists());
     let said: Vec<&str> = changes.iter().map(|one| one.to.as_str()).collect();
-    assert_eq!(
-        said,
-        ["X-Api-Key: another value, Accept: */*", "ann:another value"]
-    );
+    assert_eq!(said, ["X-Api-Key: new value, Accept: */*", "ann:new value"]);
 }

@@ -50,27 +50,27 @@ pub(crate) async fn act(
         "resume" => engine.pause_heartbeat(by, &own, false).await.map(drop),
         "rotate" => {
             let Ok(overlap) = read_overlap(&given.overlap) else {
-                return unprocessable("That is no span of time.");
+                return unprocessable("The overlap is not a valid duration.");
             };
             let now = engine.clock().now();
             let is_good = |token: &PingToken| token.until.is_some() && token.is_good(now);
             let ends_both = overlap.is_zero() && heartbeat.tokens.iter().any(is_good);
             if ends_both && given.sure != "yes" {
-                return unprocessable("Tick the box to end the former ping URL, too.");
+                return unprocessable("Select the confirmation checkbox to revoke both ping URLs.");
             }
             let (_, token) = token::for_pings(&site.key);
             let done = engine.rotate_ping_token(by, &own, token, Some(overlap));
             done.await.map(drop)
         }
         "remove" if given.sure != "yes" => {
-            return unprocessable("Tick the box to remove a heartbeat.");
+            return unprocessable("Select the confirmation checkbox to delete this heartbeat.");
         }
         "remove" => match engine.remove_heartbeat(by, &own, None).await {
             Ok(()) => return see_other("/heartbeats"),
             Err(error) => Err(error),
         },
         _ => {
-            let (title, text) = ("Not found", "There is no such action.");
+            let (title, text) = ("Not found", "Unknown action.");
             return refused(StatusCode::NOT_FOUND, title, text, "");
         }
     };
@@ -88,5 +88,5 @@ fn read_overlap(text: &str) -> Result<Duration, duration::InvalidDuration> {
 }
 
 fn unprocessable(text: &str) -> Response {
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "")
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
 }

@@ -84,7 +84,7 @@ impl FormPage {
 
     fn of(pages: &Pages, user: &SignedIn, heartbeat: Option<&Heartbeat>, given: Given) -> Self {
         let title = heartbeat.map_or_else(
-            || "Add a heartbeat".to_owned(),
+            || "New heartbeat".to_owned(),
             |heartbeat| format!("Edit {}", heartbeat.spec.name),
         );
         let frame = Frame::new(pages, user, "heartbeats", &title);
@@ -115,7 +115,7 @@ impl FormPage {
             .filter(|one| one.field == field);
         let said = own.map(|one| match Spelling::of_remedy(&one.remedy) {
             // A form has no flags.
-            Some(spelling) => format!("{}; write {}", one.message, spelling.fields()),
+            Some(spelling) => format!("{}; use {}", one.message, spelling.fields()),
             None if one.remedy.is_empty() => one.message.clone(),
             None => format!("{}; {}", one.message, one.remedy),
         });
@@ -304,16 +304,16 @@ fn over(stored: &HeartbeatSpec, draft: &HeartbeatDraft, directory: &Directory) -
 /// A field as the form calls it.
 fn label(field: &'static str) -> &'static str {
     match field {
-        "every" => "Every",
+        "every" => "Interval",
         "cron" => "Cron expression",
         "tz" => "Time zone",
-        "grace" => "Grace",
-        "max_run" => "Longest run",
-        "alarm_before_first_ping" => "Alarm even if it was never pinged",
-        "post_only" => "Only POST counts",
+        "grace" => "Grace period",
+        "max_run" => "Maximum run time",
+        "alarm_before_first_ping" => "Alert if the first ping never arrives",
+        "post_only" => "Accept only POST requests",
         "severity" => "Severity",
         "labels" => "Labels",
-        "notify" => "Also tell",
+        "notify" => "Additional channels",
         other => other,
     }
 }

@@ -148,7 +148,7 @@ impl Given {
         let max_run = span("max_run", &self.max_run).unwrap_or_default();
         if !is_cron && every.is_none() {
             // Of a form the remedy is not a flag.
-            problems.add("every", "say how often", "write 5m, 25h or 7d");
+            problems.add("every", "an interval is required", "use 5m, 25h or 7d");
         }
         let tz = some(&self.tz).unwrap_or_else(|| TIME_ZONE_DEFAULT.to_owned());
         let draft = HeartbeatDraft {
@@ -182,15 +182,15 @@ fn labels(text: &str, problems: &mut Problems) -> BTreeMap<String, String> {
     for line in lines.filter(|line| !line.is_empty()) {
         let Some((key, value)) = line.split_once('=') else {
             let begins: String = line.chars().take(REPEATED).collect();
-            let remedy = "write key=value, one in a line";
-            problems.add("labels", format!("`{begins}` has no `=`"), remedy);
+            let remedy = "enter one key=value pair per line";
+            problems.add("labels", format!("missing `=` in `{begins}`"), remedy);
             continue;
         };
         let (key, value) = (key.trim().to_owned(), value.trim().to_owned());
         let begins: String = key.chars().take(REPEATED).collect();
         if labels.insert(key, value).is_some() {
-            let message = format!("`{begins}` is there twice");
-            problems.add("labels", message, "a label has one value");
+            let message = format!("duplicate label `{begins}`");
+            problems.add("labels", message, "specify each label only once");
         }
     }
     labels

@@ -8,8 +8,9 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, Signal};
+use vigilmon_common::plural::counted;
 
-use super::super::format::{When, counted, ran};
+use super::super::format::{When, ran};
 use super::super::heartbeats::path;
 use super::super::phases::{Bars, Drawn, share, utc};
 use super::super::{Pages, no, refused};
@@ -81,18 +82,15 @@ fn class(signal: Signal, mark: &Mark) -> &'static str {
 
 /// How much came with a ping, and how much of it is left.
 fn size(ping: &Ping, body: Option<&Bytes>) -> String {
-    let bytes = |count: u64| match count {
-        1 => "1 byte".to_owned(),
-        _ => format!("{count} bytes"),
-    };
+    let bytes = |count: u64| counted(count, "byte");
     match (ping.body_size, body) {
         (0, _) => String::new(),
-        (size, None) => format!("{}, not kept any more", bytes(size)),
+        (size, None) => format!("{}, no longer stored", bytes(size)),
         (size, Some(body)) => {
             let kept = u64::try_from(body.len()).unwrap_or(u64::MAX);
             let kind = if is_text(body) { "" } else { "binary, " };
             match kept < size {
-                true => format!("{kind}{}, the first {kept} kept", bytes(size)),
+                true => format!("{kind}{}, first {kept} stored", bytes(size)),
                 false => format!("{kind}{}", bytes(size)),
             }
         }
@@ -154,7 +152,7 @@ pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
         ping.signal != Signal::Start || ping.shared || mark.never_finished || is_open(ping)
     });
     let all = own.map(|(ping, mark)| {
-        let took = mark.run.map(|run| format!(", run of {}", ran(run)));
+        let took = mark.run.map(|run| format!(", run time {}", ran(run)));
         let ended = if mark.never_finished {
             ", never finished"
         } else {
@@ -174,9 +172,9 @@ pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
     });
     let failed = pings.iter().filter(|ping| ping.signal.is_failure()).count();
     let label = format!(
-        "The last {}, {} of them failures, and how long the runs took",
+        "Recent pings and run times: {}, {}",
         counted(pings.len(), "ping"),
-        failed
+        counted(failed, "failure")
     );
     Bars::drawn(all, label)
 }
@@ -210,9 +208,9 @@ pub(crate) async fn body(
         Ok(None) => refused(
             StatusCode::NOT_FOUND,
             "Not found",
-            "Of this ping no body is kept.",
+            "No body is stored for this ping.",
             &format!(
-                "The newest pings are on {}.",
+                "Recent pings are listed at {}.",
                 pages.base.link(&path(heartbeat.id))
             ),
         ),

@@ -134,7 +134,7 @@ fn editors_see_where_a_job_pings_and_who_may_only_look_does_not() {
     };
     let editor = html(true, some());
     assert!(editor.contains("https://status.example.org/ping/secret0"));
-    assert!(editor.contains("The URL before it counts until"));
+    assert!(editor.contains("The previous URL is valid until"));
     assert!(!editor.contains("secret1"));
     let viewer = html(false, some());
     assert!(!viewer.contains("/ping/") && !viewer.contains("secret0"));
@@ -174,7 +174,7 @@ fn a_new_heartbeat_shows_first_how_to_ping_it() {
         ..view(HeartbeatStatus::New)
     };
     let page = html(true, read(new, Vec::new(), Vec::new()));
-    assert!(page.contains("Let the job call this when it is done"));
+    assert!(page.contains("Call this URL when your job finishes"));
     assert!(page.contains("<details open>"));
 }
 
@@ -184,10 +184,11 @@ fn an_editor_hears_why_a_ping_url_cannot_be_shown_and_what_to_do() {
     let other = SecretKey::from_bytes(&[4; 32]);
     let read = |status| read(view(status), Vec::new(), Vec::new());
     let page = html_with(&other, &heartbeat, true, read(HeartbeatStatus::Up));
-    assert!(page.contains("cannot be shown: it was sealed with another key; restore secret.key"));
-    assert!(page.contains("Its pings count all the same"));
+    let why = "cannot be displayed: it was encrypted with a different key; restore the secret.key";
+    assert!(page.contains(why));
+    assert!(page.contains("Pings to it are still accepted"));
     let viewer = html_with(&other, &heartbeat, false, read(HeartbeatStatus::Up));
-    assert!(!viewer.contains("cannot be shown"));
+    assert!(!viewer.contains("cannot be displayed"));
 }
 
 #[test]
@@ -199,10 +200,10 @@ fn only_editors_are_offered_deeds_and_a_third_ping_url_ends_both_others() {
     for action in ["/edit\"", "/pause\"", "/rotate\"", "/remove\""] {
         assert!(page.contains(action), "{action}");
     }
-    assert!(page.contains("End both") && !page.contains("for a week"));
+    assert!(page.contains("revoke both URLs") && !page.contains("1 week"));
     heartbeat.tokens.truncate(1);
     let page = html_with(&key, &heartbeat, true, read());
-    assert!(!page.contains("End both") && page.contains("for a week"));
+    assert!(!page.contains("revoke both URLs") && page.contains("1 week"));
     let viewer = html_with(&key, &heartbeat, false, read());
     assert!(!viewer.contains("<form method=\"post\" action=\"/heartbeats"));
     assert!(!viewer.contains("/edit\""));
@@ -242,5 +243,5 @@ fn a_finished_run_is_drawn_once_and_one_that_never_ended_stands_out() {
     let drawn = pings::drawn(&pings, &marks, &[open]);
     let classes: Vec<&str> = drawn.bars.iter().map(|bar| bar.class).collect();
     assert_eq!(classes, ["none", "late", "up", "begun"]);
-    assert!(drawn.bars[2].title.ends_with("exit 0, run of 40s"));
+    assert!(drawn.bars[2].title.ends_with("exit 0, run time 40s"));
 }

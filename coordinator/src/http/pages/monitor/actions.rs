@@ -42,15 +42,15 @@ pub(crate) async fn act(
         "pause" => engine.pause_monitor(by(&user), &own, true).await.map(drop),
         "resume" => engine.pause_monitor(by(&user), &own, false).await.map(drop),
         "remove" if !given.is_given() => {
-            let text = "Tick the box to remove a monitor.";
-            return refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "");
+            let text = "Select the confirmation checkbox to delete this monitor.";
+            return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
         }
         "remove" => match engine.remove_monitor(by(&user), &own, None).await {
             Ok(()) => return see_other("/"),
             Err(error) => Err(error),
         },
         _ => {
-            let text = "There is no such action.";
+            let text = "Unknown action.";
             return refused(StatusCode::NOT_FOUND, "Not found", text, "");
         }
     };

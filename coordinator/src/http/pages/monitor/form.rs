@@ -139,7 +139,7 @@ pub(crate) async fn new(
 ) -> Response {
     match Sort::named(&sort) {
         Some(sort) => asking(&pages, &user, wanted, sort, None).begin(),
-        None => unknown_kind("monitor"),
+        None => unknown_kind("check"),
     }
 }
 
@@ -173,7 +173,7 @@ pub(crate) async fn add(
 ) -> Response {
     let given = Given::sent(sent);
     let Some(sort) = Sort::named(&sort) else {
-        return unknown_kind("monitor");
+        return unknown_kind("check");
     };
     // One that is gone has no secrets to give any more.
     let like = pages.site.engine.monitor(given.one("like")).ok();
@@ -291,8 +291,8 @@ async fn take(
         return asking.too_late(given, &spec, now(id));
     }
     if sort == Sort::KEYWORD && edited.is_none() && !looks_at_body(&given) {
-        let remedy = "write it as it stands there, or choose HTTP above";
-        problems.add(CONTAINS, "say what the body must contain", remedy);
+        let remedy = "enter the exact text that the body must contain, or select HTTP above";
+        problems.add(CONTAINS, "a keyword is required", remedy);
     }
     let name = match given.one("name").trim() {
         "" if tries => UNNAMED,
@@ -342,10 +342,7 @@ fn try_it(asking: &Asking<'_, v1::MonitorSpec>, given: &Given, draft: MonitorDra
     };
     match page.render() {
         Ok(page) => check::streamed(&page, asked, engine.clone(), true),
-        Err(_) => failed(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "this page cannot be shown",
-        ),
+        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     }
 }
 

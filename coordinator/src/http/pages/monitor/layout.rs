@@ -7,12 +7,12 @@ const REQUEST: Group = Group {
     title: "Request",
     looks: &[
         look("http.method", "Method").short(),
-        look("http.follow_redirects", "Redirects that are followed").like("10"),
+        look("http.follow_redirects", "Maximum redirects").like("10"),
         look("http.header", "Headers")
             .like("Accept: application/json")
-            .hint("Name: value, one in a line."),
+            .hint("One header per line, as Name: value."),
         look("http.body", "Body").hint(""),
-        look("http.basic", "User and password")
+        look("http.basic", "Basic authentication")
             .like("user:password")
             .short()
             .hint(""),
@@ -20,71 +20,73 @@ const REQUEST: Group = Group {
         look("http.connect_to", "Connect to")
             .like("10.0.0.5:8080")
             .short()
-            .hint("This address instead of the URL's; its name stays."),
+            .hint("Connect to this address, but keep the URL's hostname for Host and SNI."),
         look("http.ip", "IP version").hint(""),
-        look("http.insecure", "Do not verify the certificate").hint(""),
-        look("http.cert_warn", "Warn before the certificate ends")
+        look("http.insecure", "Skip certificate verification").hint(""),
+        look("http.cert_warn", "Certificate expiry warnings")
             .like("30d, 14d, 7d")
-            .hint("0s: never."),
-        look("http.tls_ca", "Trust these authorities too").hint("As PEM."),
-        look("http.client_cert", "Client certificate").hint("As PEM."),
-        look("http.client_key", "Its private key").hint("As PEM."),
+            .hint("Time before expiry. Use 0s to disable."),
+        look("http.tls_ca", "Additional CA certificates").hint("PEM format."),
+        look("http.client_cert", "Client certificate").hint("PEM format."),
+        look("http.client_key", "Client private key").hint("PEM format."),
     ],
 };
 
 const ANSWER: Group = Group {
-    title: "Answer",
+    title: "Assertions",
     looks: &[
-        look("http.expect_status", "Status")
+        look("http.expect_status", "Expected status")
             .short()
-            .hint("Statuses that are well, such as 200, 2xx or 200,302."),
-        look("http.max_latency", "Down when slower than")
+            .hint("HTTP status codes, such as 200, 2xx or 200,302."),
+        look("http.max_latency", "Down if slower than")
             .like("5s")
             .hint(""),
-        look("http.degraded_latency", "Degraded when slower than")
+        look("http.degraded_latency", "Degraded if slower than")
             .like("500ms")
-            .hint("A second one is worse: 500ms, 2s."),
-        look("http.contains", "The body must contain")
+            .hint("Optionally add a second, more severe threshold: 500ms, 2s."),
+        look("http.contains", "Body contains")
             .like("All systems operational")
-            .hint("As it stands there, one text in a line."),
-        look("http.not_contains", "The body must not contain")
+            .hint("Exact text, one string per line."),
+        look("http.not_contains", "Body does not contain")
             .like("error")
-            .hint("One text in a line."),
-        look("http.json", "JSON must say")
+            .hint("One string per line."),
+        look("http.json", "JSON assertions")
             .like("$.status == \"ok\"")
-            .hint("One demand in a line; white space in the body does not matter."),
-        look("http.matches", "The body must match").hint("Regular expressions, one in a line."),
-        look("http.expect_header", "Headers that the answer must have")
+            .hint("One assertion per line. Whitespace in the body is ignored."),
+        look("http.matches", "Body matches").hint("One regular expression per line."),
+        look("http.expect_header", "Expected headers")
             .like("Content-Type: application/json")
-            .hint("Name: value, one in a line."),
+            .hint("One header per line, as Name: value."),
     ],
 };
 
 const INCIDENTS: Group = Group {
     title: "Regions and incidents",
     looks: &[
-        look("regions", "Regions").hint("With none ticked: all that exist."),
-        look("quorum", "How many must agree")
+        look("regions", "Regions").hint("Select none to use all existing regions."),
+        look("quorum", "Quorum")
             .short()
-            .hint("majority, any, all or a number of regions."),
-        look("regional_after", "One region alone is an incident after").hint("0s: never."),
-        look("failures", "Failures in a row").hint("Before a region votes down."),
-        look("successes", "Successes in a row").hint("Before it votes up again."),
+            .hint("Regions that must agree: majority, any, all or a number."),
+        look("regional_after", "Regional incident delay")
+            .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
+        look("failures", "Consecutive failures").hint("Failed checks before a region votes down."),
+        look("successes", "Consecutive successes")
+            .hint("Successful checks before a region votes up again."),
         look("timeout", "Timeout")
             .like("10s")
-            .hint("The bound of a whole check."),
+            .hint("Time limit for the entire check."),
     ],
 };
 
 const MORE: Group = Group {
-    title: "More",
+    title: "Advanced",
     looks: &[
         look("labels", "Labels")
             .like("team=web")
-            .hint("key=value, one in a line. Routes and lists find it by them."),
-        look("notify", "Also tell")
+            .hint("One key=value pair per line. Used for routing and filtering."),
+        look("notify", "Additional channels")
             .channels()
-            .hint("Channels beside those that routes pick."),
+            .hint("Notified in addition to the channels that routes select."),
     ],
 };
 
@@ -108,10 +110,10 @@ macro_rules! target {
             looks: &[
                 look("name", "Name").like("my-server").hint(""),
                 $($target,)*
-                look("every", "Every")
+                look("every", "Interval")
                     .like("30s")
-                    .hint("The time between two checks in one region."),
-                look("severity", "Severity").hint("How bad it is when it is down."),
+                    .hint("Time between checks in each region."),
+                look("severity", "Severity").hint("Severity of this monitor's incidents."),
             ],
         }
     };
@@ -123,24 +125,24 @@ macro_rules! connection {
         Group {
             title: "Connection",
             looks: &[
-                look(concat!($kind, ".max_latency"), "Down when slower than")
+                look(concat!($kind, ".max_latency"), "Down if slower than")
                     .like("5s")
                     .hint(""),
-                look(concat!($kind, ".degraded_latency"), "Degraded when slower than")
+                look(concat!($kind, ".degraded_latency"), "Degraded if slower than")
                     .like("500ms")
-                    .hint("A second one is worse: 500ms, 2s."),
+                    .hint("Optionally add a second, more severe threshold: 500ms, 2s."),
                 $($own,)*
-                look(concat!($kind, ".insecure"), "Do not verify the certificate").hint(""),
+                look(concat!($kind, ".insecure"), "Skip certificate verification").hint(""),
                 look(concat!($kind, ".connect_to"), "Connect to")
                     .like("10.0.0.5:8443")
                     .short()
-                    .hint("Over TLS: this address instead of the host's; its name stays."),
-                look(concat!($kind, ".cert_warn"), "Warn before the certificate ends")
+                    .hint("TLS only. Connect to this address, but keep the hostname for SNI."),
+                look(concat!($kind, ".cert_warn"), "Certificate expiry warnings")
                     .like("30d, 14d, 7d")
-                    .hint("Over TLS. 0s: never."),
-                look(concat!($kind, ".tls_ca"), "Trust these authorities too").hint("Over TLS. As PEM."),
-                look(concat!($kind, ".client_cert"), "Client certificate").hint("Over TLS. As PEM."),
-                look(concat!($kind, ".client_key"), "Its private key").hint("Over TLS. As PEM."),
+                    .hint("TLS only. Time before expiry. Use 0s to disable."),
+                look(concat!($kind, ".tls_ca"), "Additional CA certificates").hint("TLS only. PEM format."),
+                look(concat!($kind, ".client_cert"), "Client certificate").hint("TLS only. PEM format."),
+                look(concat!($kind, ".client_key"), "Client private key").hint("TLS only. PEM format."),
                 look(concat!($kind, ".ip"), "IP version").hint(""),
             ],
         }
@@ -154,12 +156,12 @@ macro_rules! limits {
             title: "Connection",
             looks: &[
                 $($own,)*
-                look(concat!($kind, ".max_latency"), "Down when slower than")
+                look(concat!($kind, ".max_latency"), "Down if slower than")
                     .like("5s")
                     .hint(""),
-                look(concat!($kind, ".degraded_latency"), "Degraded when slower than")
+                look(concat!($kind, ".degraded_latency"), "Degraded if slower than")
                     .like("500ms")
-                    .hint("A second one is worse: 500ms, 2s."),
+                    .hint("Optionally add a second, more severe threshold: 500ms, 2s."),
                 look(concat!($kind, ".ip"), "IP version").hint(""),
             ],
         }
@@ -182,17 +184,17 @@ static TCP: Layout = Layout {
     groups: &[
         address!("tcp", "db.internal:5432"),
         Group {
-            title: "Question and answer",
+            title: "Request and response",
             looks: &[
-                look("tcp.send", "Send")
-                    .like("PING\\r\\n")
-                    .hint("What is sent first; \\r \\n \\t \\x1f \\\\ as in C."),
-                look("tcp.expect", "The answer must contain")
+                look("tcp.send", "Send").like("PING\\r\\n").hint(
+                    "Data to send after connecting. Supports C escapes: \\r \\n \\t \\x1f \\\\.",
+                ),
+                look("tcp.expect", "Response contains")
                     .like("+PONG")
-                    .hint("Written alike. With nothing here, a connection is enough."),
+                    .hint("Supports the same escapes. Leave empty to check only the connection."),
             ],
         },
-        connection!("tcp", look("tcp.over_tls", "Speak TLS").hint("")),
+        connection!("tcp", look("tcp.over_tls", "Use TLS").hint("")),
         INCIDENTS,
         MORE,
     ],
@@ -217,7 +219,7 @@ static PING: Layout = Layout {
         limits!(
             "ping",
             look("ping.packets", "Packets").like("3").hint(""),
-            look("ping.max_loss", "Down when more is lost than")
+            look("ping.max_loss", "Maximum packet loss")
                 .like("50%")
                 .hint("")
         ),
@@ -230,22 +232,22 @@ static DNS: Layout = Layout {
     groups: &[
         target!(
             look("dns.name", "DNS name").like("example.com").hint(""),
-            look("dns.record", "Records").hint("")
+            look("dns.record", "Record type").hint("")
         ),
         Group {
-            title: "Answer",
+            title: "Assertions",
             looks: &[
-                look("dns.answer", "Must be among the answers")
+                look("dns.answer", "Expected records")
                     .like("192.0.2.10")
-                    .hint("One in a line, in any order. With nothing here, any record is enough."),
+                    .hint("One per line, in any order. All must be present. Leave empty to accept any record."),
                 look("dns.rcode", "Response code").hint(""),
             ],
         },
         limits!(
             "dns",
-            look("dns.server", "Name server")
+            look("dns.server", "DNS server")
                 .like("192.0.2.53")
-                .hint("With nothing here, the agent's own is asked."),
+                .hint("Leave empty to use the agent's resolver."),
             look("dns.transport", "Transport").hint("")
         ),
         INCIDENTS,
@@ -260,8 +262,8 @@ static GRPC: Layout = Layout {
             "shop.internal:50051",
             look("grpc.service", "Service")
                 .like("shop.v1.Cart")
-                .hint("With nothing here, the server as a whole is asked."),
-            look("grpc.over_tls", "Speak TLS").hint("")
+                .hint("Leave empty to check the server's overall health."),
+            look("grpc.over_tls", "Use TLS").hint("")
         ),
         connection!("grpc"),
         INCIDENTS,
@@ -278,10 +280,10 @@ static HTTP: Layout = Layout {
                 look("http.url", "URL")
                     .like("https://example.com/health")
                     .hint(""),
-                look("every", "Every")
+                look("every", "Interval")
                     .like("30s")
-                    .hint("The time between two checks in one region."),
-                look("severity", "Severity").hint("How bad it is when it is down."),
+                    .hint("Time between checks in each region."),
+                look("severity", "Severity").hint("Severity of this monitor's incidents."),
             ],
         },
         REQUEST,
@@ -301,16 +303,16 @@ pub(super) static KEYWORD: Layout = Layout {
                 look("http.url", "URL")
                     .like("https://example.com/health")
                     .hint(""),
-                look("http.contains", "The body must contain")
+                look("http.contains", "Body contains")
                     .like("\"status\":\"ok\"")
-                    .hint("As it stands there, one text in a line."),
-                look("http.json", "JSON must say")
+                    .hint("Exact text, one string per line."),
+                look("http.json", "JSON assertions")
                     .like("$.status == \"ok\"")
-                    .hint("One demand in a line; white space in the body does not matter."),
-                look("every", "Every")
+                    .hint("One assertion per line. Whitespace in the body is ignored."),
+                look("every", "Interval")
                     .like("30s")
-                    .hint("The time between two checks in one region."),
-                look("severity", "Severity").hint("How bad it is when it is down."),
+                    .hint("Time between checks in each region."),
+                look("severity", "Severity").hint("Severity of this monitor's incidents."),
             ],
         },
         REQUEST,

@@ -172,7 +172,7 @@ fn outages_shade_the_regions_that_they_were_in_however_short() {
         shaded[0].contains(&format!("h{OUTAGE_WIDTH}v{HEIGHT}")),
         "{shaded:?}"
     );
-    assert!(html.contains("no successful check in this time"));
+    assert!(html.contains("no successful checks in this period"));
 }
 
 #[test]
@@ -206,8 +206,8 @@ fn markup_in_a_name_is_text() {
 fn what_failed_is_said_with_the_point() {
     assert_eq!(said(&summary(&[84], 0)), "84 ms, p95 84 ms");
     assert_eq!(said(&summary(&[84], 3)), "84 ms, p95 84 ms, 3 of 4 down");
-    assert_eq!(said(&summary(&[], 3)), "all 3 down");
-    assert_eq!(said(&summary(&[], 0)), "nothing conclusive");
+    assert_eq!(said(&summary(&[], 3)), "3 of 3 down");
+    assert_eq!(said(&summary(&[], 0)), "inconclusive");
 }
 
 #[test]

@@ -25,29 +25,31 @@ static LAYOUT: Layout = Layout {
             title: "",
             looks: &[
                 look("name", "Name").like("critical").hint(""),
-                look("to", "Tell").channels().hint("These channels hear of it at once."),
-                look("severity", "Severities").hint("With none ticked: all."),
+                look("to", "Channels").channels().hint("These channels are notified immediately."),
+                look("severity", "Severities").hint("Select none to match all severities."),
                 look("labels", "Labels")
                     .like("team=web")
-                    .hint("Only monitors and heartbeats that have them: key=value, one in a line."),
+                    .hint("Match only monitors and heartbeats with these labels. One key=value pair per line."),
             ],
         },
         Group {
-            title: "If nobody acknowledges it",
-            looks: &[look("then", "Tell more channels").hint(
-                "Each step later than the one before, counted from the beginning of the incident. Several channels \
-                 with commas between.",
+            title: "Escalation",
+            looks: &[look("then", "Escalation steps").hint(
+                "Notify more channels if the incident is not acknowledged. Delays are measured from the start of \
+                 the incident and must increase with each step. Separate channels with commas.",
             ),
-            look("remind", "Remind after").like("30m").hint("Then ever more rarely. Empty: no reminders.")],
+            look("remind", "Remind after")
+                .like("30m")
+                .hint("Later reminders are sent at increasing intervals. Leave empty to disable.")],
         },
         Group {
-            title: "More",
+            title: "Advanced",
             looks: &[
                 look("monitor", "Monitors and heartbeats")
                     .like("my-site")
-                    .hint("Only these, one name in a line."),
-                look("event", "Events").hint("With none ticked: all but system."),
-                look("scope", "Scopes").hint("With none ticked: global."),
+                    .hint("Match only these monitors and heartbeats. One name per line."),
+                look("event", "Events").hint("Select none to match all events except system."),
+                look("scope", "Scopes").hint("Select none to match only the global scope."),
             ],
         },
     ],

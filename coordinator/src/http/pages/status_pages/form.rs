@@ -29,29 +29,29 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             looks: &[
-                look("title", "Title").like("Acme").short().hint("What readers see first."),
-                look("name", "Name in the URL")
+                look("title", "Title").like("Acme").short().hint("Shown at the top of the page."),
+                look("name", "URL slug")
                     .like("acme")
                     .made_of("title")
                     .short()
-                    .hint("The letters a-z, digits and -."),
-                look(ENTRIES, "What it shows")
+                    .hint("Lowercase letters (a-z), digits and hyphens."),
+                look(ENTRIES, "Entries")
                     .like("my-site=Website")
                     .watched()
                     .hint(
-                        "One monitor or heartbeat in a line. Write my-api=Public API to show it by another name, \
-                         Core/my-api to put it under a heading.",
+                        "One monitor or heartbeat per line. Use my-api=Public API to set a display name, or \
+                         Core/my-api to put it in a group.",
                     ),
             ],
         },
         Group {
-            title: "Looks and language",
+            title: "Appearance and language",
             looks: &[
-                look("logo", "Logo").hint("SVG or PNG, at most 100 kB."),
-                look("accent", "Colour")
+                look("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
+                look("accent", "Accent color")
                     .like("#1f5f8b")
                     .colour()
-                    .hint("Behind the title, which is white."),
+                    .hint("Background color of the header. The title is white."),
                 look("language", "Language")
                     .called(&[
                         ("en", "English"),
@@ -60,14 +60,14 @@ static LAYOUT: Layout = Layout {
                         ("es", "Español"),
                         ("zh", "中文"),
                     ])
-                    .hint("Of all that you do not write yourself."),
+                    .hint("Language of the page's built-in text."),
             ],
         },
         Group {
-            title: "More",
-            looks: &[look("host", "Host name of its own")
+            title: "Advanced",
+            looks: &[look("host", "Custom domain")
                 .like("status.example.com")
-                .hint("It shows this page, and nothing else of Vigilmon.")],
+                .hint("This hostname serves only the status page, not the dashboard.")],
         },
     ],
 };

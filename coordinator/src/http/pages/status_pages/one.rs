@@ -142,12 +142,12 @@ fn snippets(url: &str, page: &StatusPage) -> Vec<Snippet> {
         .and_then(|entry| badge(url, &entry.name));
     let openapi = Snippet {
         tool: "OpenAPI",
-        title: "A field of the description, beside info and paths",
+        title: "A top-level field of your OpenAPI document, next to info and paths",
         text: format!("externalDocs:\n  description: Status\n  url: {url}\n"),
     };
     let (title, text) = match badge {
         Some(badge) => (
-            "A badge that shows how the first entry stands",
+            "A badge with the status of the first entry",
             format!("[![Status]({badge})]({url})\n"),
         ),
         None => ("A link", format!("[Status]({url})\n")),
@@ -212,8 +212,8 @@ pub(crate) async fn post(
         }
         None => {
             let mut problems = Problems::none();
-            let message = format!("`{}` does not say how far it is", written.status);
-            problems.add("status", message, "choose one of those offered");
+            let message = format!("unknown post status `{}`", written.status);
+            problems.add("status", message, "select one of the listed statuses");
             Err(CommandError::Invalid(problems))
         }
     };
@@ -253,8 +253,8 @@ pub(crate) async fn remove(
     Form(given): Form<Sure>,
 ) -> Response {
     if !given.is_given() {
-        let text = "Tick the box to remove a status page.";
-        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Not done", text, "");
+        let text = "Select the confirmation checkbox to delete this status page.";
+        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
     }
     let engine = &pages.site.engine;
     let removed = engine.remove_status_page(by(&user), &reference, None);

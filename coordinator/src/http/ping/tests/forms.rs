@@ -119,7 +119,7 @@ async fn a_ping_whose_rid_is_none_counts_without_it_and_is_told() {
     let long = format!("rid={}", "x".repeat(65));
     for bad in ["rid=a%20b", "rid=2026-11-27T00:35:36+00:00", &long] {
         let answer = scene.ask("GET", &format!("{path}?{bad}")).await;
-        let said = "OK; without its rid, which takes 1 to 64 of A-Z a-z 0-9 . _ -";
+        let said = "OK; ignored invalid rid: use 1 to 64 characters from A-Z a-z 0-9 . _ -";
         assert_eq!((answer.status, &*answer.body), (200, said), "{bad}");
     }
     let pings = scene.pings(made.id).await;
@@ -211,12 +211,12 @@ async fn what_jobs_of_other_monitors_say_counts_as_they_mean_it() {
         ("/start?status=purple", "OK", Signal::Start),
         (
             "?status=purple",
-            "OK; its status is not understood: write up, down or start",
+            "OK; ignored invalid status: use up, down or start",
             Signal::Success,
         ),
         (
             "?exit_code=",
-            "OK; its exit_code is empty, and may be an unset variable: write a whole number",
+            "OK; ignored empty exit_code (possibly an unset variable): use an integer",
             Signal::Success,
         ),
         ("?status=&exit_code=3", "OK", Signal::Exit(3)),

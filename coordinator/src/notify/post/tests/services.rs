@@ -71,10 +71,10 @@ async fn a_refusal_is_repeated_in_one_line_without_the_url() {
         answer(400, &"x".repeat(100_000)),
     ]);
     let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.text, "answered 400: invalid_blocks");
+    assert_eq!(refused.text, "HTTP 400: invalid_blocks");
     assert_eq!(refused.kind, FailureKind::Rejected);
     let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
-    assert!(refused.text.starts_with("answered 404: no_service at "));
+    assert!(refused.text.starts_with("HTTP 404: no_service at "));
     assert!(!refused.text.contains("hidden") && !refused.text.contains("second"));
     assert_eq!(refused.kind, FailureKind::Transient);
     let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
@@ -108,14 +108,14 @@ async fn discord_says_why_and_for_how_long() {
         answer(404, "{\"message\":\"Unknown Webhook\",\"code\":10015}"),
     ]);
     let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.text, "answered 429: You are being rate limited.");
+    assert_eq!(refused.text, "HTTP 429: You are being rate limited.");
     assert_eq!(refused.retry_after, Some(Duration::from_millis(1250)));
     let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.retry_after, Some(Duration::from_secs(3)));
     let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
     assert_eq!(refused.retry_after, None);
     let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.text, "answered 404: Unknown Webhook (code 10015)");
+    assert_eq!(refused.text, "HTTP 404: Unknown Webhook (code 10015)");
 }
 
 #[tokio::test]
@@ -168,5 +168,5 @@ async fn a_refusal_that_quotes_the_message_does_not_repeat_its_link() {
     let sent = poster()
         .send(&SLACK, &at(&receiver.url()), &outgoing, now())
         .await;
-    assert_eq!(sent.detail, "answered 400: https://example.org/ack/…");
+    assert_eq!(sent.detail, "HTTP 400: https://example.org/ack/…");
 }

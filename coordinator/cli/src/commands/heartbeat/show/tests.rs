@@ -86,29 +86,28 @@ fn a_heartbeat_says_what_it_expects_how_it_stands_and_what_was_heard() {
     let text = text(&nightly(), Some(URL));
     for line in [
         "nightly_cleanup (h-1)",
-        "  expected  every 25h, grace 0s",
-        "  state     up since 2026-02-27 10:02:03 UTC",
-        "  next      2026-03-02 10:02:03 UTC, in 1d",
-        "  last ping 2026-03-01 09:02:03 UTC, 1h ago: success",
-        "  last run  took 12m34s",
-        "  slug      nightly-cleanup",
+        "  Schedule      every 25h, grace 0s",
+        "  Status        up since 2026-02-27 10:02:03 UTC",
+        "  Next ping     2026-03-02 10:02:03 UTC, in 1d",
+        "  Last ping     2026-03-01 09:02:03 UTC, 1h ago: success",
+        "  Last run      took 12m34s",
+        "  Slug          nightly-cleanup",
     ] {
         assert!(text.lines().any(|found| found == line), "{line}\n{text}");
     }
-    assert!(text.contains(&format!("  ping URL  {URL}")), "{text}");
+    assert!(text.contains(&format!("  Ping URL      {URL}")), "{text}");
 }
 
 #[test]
 fn a_cron_schedule_says_the_next_three_times_where_they_are_meant() {
     let text = text(&berlin(), Some(URL));
-    let said =
-        "  expected  0 2 * * * Europe/Berlin, grace 10m\n            a run takes at most 2h\n";
+    let said = "  Schedule      0 2 * * * Europe/Berlin, grace 10m\n  Max run time  2h\n";
     assert!(text.contains(said), "{text}");
-    let next = "  next      Mon 2026-03-02 02:00 Europe/Berlin, in 14h57m\n            \
-                Tue 2026-03-03 02:00\n            Wed 2026-03-04 02:00\n";
+    let next = "  Next ping     Mon 2026-03-02 02:00 Europe/Berlin, in 14h57m\n                \
+                Tue 2026-03-03 02:00\n                Wed 2026-03-04 02:00\n";
     assert!(text.contains(next), "{text}");
-    let running = "  running   nightly-8 since 2026-03-01 10:01:01 UTC, 1m2s, too long\n            \
-                   2 runs that began never finished\n";
+    let running = "  Running       nightly-8 since 2026-03-01 10:01:01 UTC, 1m2s (too long)\n  \
+                   Unfinished    2 runs started but never finished\n";
     assert!(text.contains(running), "{text}");
 }
 
@@ -116,7 +115,7 @@ fn a_cron_schedule_says_the_next_three_times_where_they_are_meant() {
 fn the_url_is_said_only_to_who_may_see_it() {
     let text = text(&nightly(), None);
     assert!(
-        text.contains("shown to a token of role editor or admin"),
+        text.contains("hidden (requires the editor or admin role)"),
         "{text}"
     );
 }
@@ -128,7 +127,7 @@ fn a_url_that_cannot_be_opened_hides_nothing_else_and_says_the_remedy() {
     let why = Failure::new(exit::FAILED, message, hint);
     let text = text_with(&nightly(), &Seen::Unreadable(why));
     let said = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let wanted = format!("ping URL {message}; {hint} slug nightly-cleanup");
+    let wanted = format!("Ping URL {message}; {hint} Slug nightly-cleanup");
     assert!(said.contains(&wanted), "{text}");
 }
 
@@ -142,10 +141,10 @@ fn nothing_is_expected_of_a_new_one() {
     });
     let said = text(&heartbeat, None);
     assert!(
-        said.contains("  next      nothing before the first ping\n"),
+        said.contains("  Next ping     not expected until the first ping arrives\n"),
         "{said}"
     );
-    assert!(said.contains("  last ping never\n"), "{said}");
+    assert!(said.contains("  Last ping     never\n"), "{said}");
 }
 
 #[test]
@@ -157,20 +156,20 @@ fn the_times_of_a_new_one_are_said_before_its_first_ping() {
         ..Default::default()
     });
     let said = text(&heartbeat, None);
-    let next = "  next      Mon 2026-03-02 02:00 Europe/Berlin, in 14h57m\n            \
-                Tue 2026-03-03 02:00\n            Wed 2026-03-04 02:00\n  last ping never\n";
+    let next = "  Next ping     Mon 2026-03-02 02:00 Europe/Berlin, in 14h57m\n                \
+                Tue 2026-03-03 02:00\n                Wed 2026-03-04 02:00\n  Last ping     never\n";
     assert!(said.contains(next), "{said}");
     let times = json(&heartbeat)["next_times"].as_array().map(Vec::len);
     assert_eq!(times, Some(3));
     heartbeat.state.get_or_insert_default().status = v1::HeartbeatStatus::Paused.into();
-    assert!(text(&heartbeat, None).contains("nothing while it is paused"));
+    assert!(text(&heartbeat, None).contains("not expected while paused"));
 }
 
 #[test]
 fn what_came_with_the_last_ping_stands_below_it() {
     let now = Time::from_millis(NOW);
     let shown = |said: &str| lines(&nightly(), &Seen::Hidden, Some(said), now).join("\n");
-    let said = "1h ago: success\n            disk full\n";
+    let said = "1h ago: success\n                disk full\n";
     assert!(shown("disk full").contains(said));
     let long = shown(&"disk full ".repeat(20));
     assert!(
@@ -238,9 +237,9 @@ fn a_missing_ping_is_overdue_and_a_run_is_said_once() {
     state.due_time = ago(60);
     let said = text(&heartbeat, None);
     assert!(
-        said.contains("            a ping is 1m overdue\n"),
+        said.contains("                a ping is 1m overdue\n"),
         "{said}"
     );
-    let next = "  next      overdue: Sun 2026-03-01 11:01 Europe/Berlin, 1m ago\n";
+    let next = "  Next ping     overdue: Sun 2026-03-01 11:01 Europe/Berlin, 1m ago\n";
     assert!(said.contains(next), "{said}");
 }

@@ -2,6 +2,7 @@
 //! body, no password, no token.
 
 use serde_json::{Value, json};
+use vigilmon_common::plural::counted;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::check_kind::Kind;
 
@@ -28,15 +29,22 @@ pub(super) fn words(http: &v1::HttpSpec) -> Vec<String> {
 /// The same of a kind that is younger than `http`.
 pub(super) fn words_of_check(check: &v1::CheckKind) -> Vec<String> {
     let (what, over_tls, more) = match &check.kind {
-        Some(Kind::Tcp(tcp)) => ("a connection".to_owned(), tcp.over_tls, tcp.expect.as_str()),
-        Some(Kind::Tls(_)) => ("a handshake".to_owned(), true, ""),
+        Some(Kind::Tcp(tcp)) => (
+            "connection succeeds".to_owned(),
+            tcp.over_tls,
+            tcp.expect.as_str(),
+        ),
+        Some(Kind::Tls(_)) => ("handshake succeeds".to_owned(), true, ""),
         Some(Kind::Ping(ping)) => {
             let of = match ping.packets {
                 None => String::new(),
-                Some(1) => " of 1 packet".to_owned(),
-                Some(packets) => format!(" of {packets} packets"),
+                Some(packets) => format!(" ({})", counted(packets, "packet")),
             };
-            (format!("at most {} loss{of}", ping.max_loss), false, "")
+            (
+                format!("packet loss at most {}{of}", ping.max_loss),
+                false,
+                "",
+            )
         }
         Some(Kind::Dns(dns)) => {
             let answers = dns.answers.iter().map(|answer| printable(answer));
@@ -49,10 +57,10 @@ pub(super) fn words_of_check(check: &v1::CheckKind) -> Vec<String> {
     let mut said = vec![what];
     if over_tls {
         let certificate = if check.insecure { "any" } else { "a valid" };
-        said.push(format!("over TLS with {certificate} certificate"));
+        said.push(format!("TLS with {certificate} certificate"));
     }
     if !more.is_empty() {
-        said.push(format!("answers \"{more}\""));
+        said.push(format!("response contains \"{more}\""));
     }
     said.extend(limits(check.max_latency.as_ref(), &check.degraded_latency));
     said
@@ -67,7 +75,7 @@ pub(super) fn tls_words(kind: &v1::monitor_spec::Kind) -> Vec<String> {
     };
     let mut said = Vec::new();
     if !ca.is_empty() {
-        said.push("own CA".to_owned());
+        said.push("custom CA".to_owned());
     }
     if !client.is_empty() {
         said.push("client certificate".to_owned());
@@ -86,8 +94,8 @@ fn limits(
     max: Option<&prost_types::Duration>,
     degraded: &[prost_types::Duration],
 ) -> impl Iterator<Item = String> {
-    let max = max.map(|limit| format!("within {}", format::span_text(Some(limit))));
-    let degraded = degraded.iter().zip(["degraded", "critically so"]);
+    let max = max.map(|limit| format!("latency at most {}", format::span_text(Some(limit))));
+    let degraded = degraded.iter().zip(["degraded", "critically degraded"]);
     let degraded =
         degraded.map(|(limit, word)| format!("{word} above {}", format::span_text(Some(limit))));
     max.into_iter().chain(degraded)
@@ -257,9 +265,9 @@ mod tests {
             r#"does not contain "error""#,
             r#"matches "v\d+""#,
             r#"json $.status == "ok""#,
-            "within 900ms",
+            "latency at most 900ms",
             "degraded above 300ms",
-            "critically so above 500ms",
+            "critically degraded above 500ms",
         ];
         assert_eq!(words(&spec()), said);
     }
@@ -306,7 +314,7 @@ mod tests {
         assert_eq!(said("", &[0]), "no expiry warning");
         assert_eq!(
             said("PEM", &[60, 10]),
-            "own CA; client certificate; warns 60d, 10d before expiry"
+            "custom CA; client certificate; warns 60d, 10d before expiry"
         );
     }
 
@@ -321,6 +329,9 @@ mod tests {
             kind: Some(Kind::Ping(ping)),
             ..Default::default()
         };
-        assert_eq!(words_of_check(&check), ["at most 20% loss of 5 packets"]);
+        assert_eq!(
+            words_of_check(&check),
+            ["packet loss at most 20% (5 packets)"]
+        );
     }
 }

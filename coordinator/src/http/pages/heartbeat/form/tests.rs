@@ -85,7 +85,7 @@ fn what_is_wrong_stands_at_its_field_and_what_was_typed_stays() {
         ("version", "3"),
     ]);
     let page = refused(Some(&stored()), given);
-    assert!(page.contains("It was not saved"));
+    assert!(page.contains("Not saved"));
     for field in ["name", "cron", "grace", "labels"] {
         assert!(page.contains(&format!("id=\"{field}-wrong\"")), "{field}");
     }
@@ -115,7 +115,7 @@ fn a_line_of_a_crontab_is_answered_with_what_belongs_into_the_field() {
         sent(&[("name", "x"), ("kind", "cron"), ("cron", line)]),
     );
     assert!(
-        page.contains("a user and a command; write 0 2 * * *"),
+        page.contains("a user and a command; use 0 2 * * *"),
         "{page}"
     );
 }
@@ -135,15 +135,15 @@ fn who_comes_too_late_sees_what_saving_would_change() {
         .collect();
     let wanted = [
         ("Name", "nightly-backup", "nightly"),
-        ("Every", "25h", "26h"),
-        ("Only POST counts", "no", "yes"),
+        ("Interval", "25h", "26h"),
+        ("Accept only POST requests", "no", "yes"),
     ];
     assert_eq!(said, wanted);
     let page = form(Some(&heartbeat), given);
     let page = FormPage { over, ..page }.render().unwrap();
-    assert!(page.contains("somebody else changed it meanwhile"));
+    assert!(page.contains("someone else changed these settings"));
     assert!(page.contains("<span>25h</span> → <strong>26h</strong>"));
-    assert!(page.contains("value=\"26h\"") && page.contains("Save all the same"));
+    assert!(page.contains("value=\"26h\"") && page.contains("Save anyway"));
 }
 
 #[test]

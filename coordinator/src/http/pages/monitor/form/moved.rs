@@ -37,8 +37,8 @@ pub(super) fn refuse_moved_secrets(
         ("http.bearer", wanted.bearer == MASK),
     ];
     for (field, _) in kept.into_iter().filter(|(_, is_kept)| *is_kept) {
-        let message = "`…` stands for what another host was given";
-        problems.add(field, message, "type it again for this one");
+        let message = "the stored secret (`…`) belongs to a different host";
+        problems.add(field, message, "enter it again for this host");
     }
 }
 

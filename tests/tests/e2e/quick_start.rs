@@ -1,19 +1,16 @@
-//! The README as a newcomer follows it: what it says is typed as it stands there. Only where it
-//! listens is the test's, so that it can run beside other things.
+//! Runs the commands of the README and the quick start as written, except for ports and paths.
 
 use std::fs;
-use std::path::Path;
 
 use serde_json::Value;
-use vigilmon_tests::docs::{Reader, blocks};
+use vigilmon_tests::docs::{Reader, blocks, page};
 use vigilmon_tests::process::Process;
 use vigilmon_tests::{background, ports, wait};
 
 use crate::scene::SOON;
 
-/// The page, seen from the folder of the documentation.
-const README: &str = "../README.md";
-/// The address and the folder that the README has for a coordinator on a machine of its own.
+const PAGE: &str = "getting-started/quick-start.md";
+/// The address and data directory of the separate coordinator on that page.
 const ITS_ADDRESS: &str = "192.0.2.10";
 const ITS_DATA: &str = "/var/lib/vigilmon";
 
@@ -77,29 +74,31 @@ impl Newcomer {
 /// The blocks of a section, in their order.
 #[track_caller]
 fn section(title: &str, language: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(README);
-    let page = fs::read_to_string(path).unwrap();
+    let page = page(PAGE);
     let (_, from) = page.split_once(&format!("\n## {title}\n")).expect(title);
     let section = from.split("\n## ").next().unwrap_or(from);
-    let all = blocks(README, language).into_iter();
+    let all = blocks(PAGE, language).into_iter();
     let here: Vec<String> = all.filter(|block| section.contains(block)).collect();
     assert!(!here.is_empty(), "{title} has no block of {language}");
     here
 }
 
-/// What the README's first command gives to the program that it builds.
+/// The README's first command, without the build.
 fn first_command() -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(README);
-    let page = fs::read_to_string(path).unwrap();
-    let begins = "    cargo run --release --bin vigilmon -- ";
-    let line = page.lines().find_map(|line| line.strip_prefix(begins));
-    format!("vigilmon {}", line.expect("it is there"))
+    let first = blocks("../README.md", "sh").remove(0);
+    let arguments = first.strip_prefix("cargo run --release --bin vigilmon -- ");
+    format!(
+        "vigilmon {}",
+        arguments.expect("it builds and runs vigilmon")
+    )
 }
 
 #[test]
 fn the_demonstration_breaks_and_mends_from_a_second_terminal() {
     let mut newcomer = Newcomer::new();
-    newcomer.start(&first_command());
+    let [up, commands] = section("Try the demo", "sh").try_into().unwrap();
+    assert_eq!(up, first_command());
+    newcomer.start(&up);
     newcomer.wait_until_ready();
     let page = format!("http://127.0.0.1:{}/demo", newcomer.http);
     assert_eq!(background::get(&page).unwrap().status, 200);
@@ -107,9 +106,7 @@ fn the_demonstration_breaks_and_mends_from_a_second_terminal() {
     let shop = monitors[0]["name"].as_str().unwrap();
     newcomer.wait_for_status(shop, "up");
 
-    let block = section("Try it", "sh").concat();
-    let mut lines = block.lines();
-    newcomer.reader.types(lines.next().unwrap());
+    let mut lines = commands.lines();
     newcomer.reader.types(lines.next().unwrap());
     newcomer.wait_for_status(shop, "down");
     let open = newcomer.reader.types(lines.next().unwrap());
@@ -137,7 +134,7 @@ fn a_job_is_watched_by_the_url_that_one_command_prints() {
     let mut newcomer = Newcomer::new();
     newcomer.start("vigilmon up");
     newcomer.wait_until_ready();
-    let [add, ping] = section("Watch your jobs", "sh").try_into().unwrap();
+    let [add, ping] = section("Monitor a cron job", "sh").try_into().unwrap();
     let url = newcomer.reader.types(&add);
     let token = url.trim().rsplit('/').next().unwrap();
     let ping = ping
@@ -152,7 +149,7 @@ fn a_job_is_watched_by_the_url_that_one_command_prints() {
 #[test]
 fn ones_own_site_takes_three_commands() {
     let mut newcomer = Newcomer::new();
-    let [up, add, more] = section("Watch your own site", "sh").try_into().unwrap();
+    let [up, add, more] = section("Monitor a website", "sh").try_into().unwrap();
     newcomer.start(&up);
     newcomer.wait_until_ready();
     newcomer.reader.types(&add);
@@ -163,10 +160,12 @@ fn ones_own_site_takes_three_commands() {
     let channels = newcomer.json(&["channel", "list"]);
     assert_eq!(channels[0]["kind"], "slack");
 
-    newcomer.reader.types(&section("Watch your jobs", "sh")[0]);
+    newcomer
+        .reader
+        .types(&section("Monitor a cron job", "sh")[0]);
     let url = newcomer
         .reader
-        .types(&section("Show your customers", "sh").concat());
+        .types(&section("Publish a status page", "sh").concat());
     let page = background::get(url.trim()).unwrap().body;
     for shown in ["Acme Cloud", "Public API", "Nightly import"] {
         assert!(page.contains(shown), "{shown} is not in {page}");
@@ -174,13 +173,13 @@ fn ones_own_site_takes_three_commands() {
 }
 
 #[test]
-fn the_file_of_the_readme_is_applied_and_then_nothing_changes() {
+fn the_example_file_is_applied_and_then_nothing_changes() {
     let mut newcomer = Newcomer::new();
     newcomer.start("vigilmon up");
     newcomer.wait_until_ready();
-    let file = section("As code", "yaml").concat();
+    let file = section("Keep the configuration in a file", "yaml").concat();
     newcomer.reader.write("vigilmon.yaml", &file);
-    let lines = section("As code", "sh").concat();
+    let lines = section("Keep the configuration in a file", "sh").concat();
     let first = newcomer.reader.types(&lines);
     assert!(first.contains("+ monitor api"), "{first}");
     let second = newcomer.reader.types(&lines);
@@ -190,7 +189,7 @@ fn the_file_of_the_readme_is_applied_and_then_nothing_changes() {
 #[test]
 fn regions_on_machines_of_their_own_do_the_main_job() {
     let mut newcomer = Newcomer::new();
-    let [coordinator, tokens, agent] = section("Regions on machines of their own", "sh")
+    let [coordinator, tokens, agent] = section("Run agents in several regions", "sh")
         .try_into()
         .unwrap();
     let data = newcomer.reader.folder().join("coordinator");

@@ -1,0 +1,46 @@
+//! Help text and headings of the flags that the key tables define.
+
+use vigilmon_proto::keys::{Flag, Key, ValueType};
+
+use super::{FromFlags, kinds};
+
+/// The flag's description, how to pass several values, and its default.
+pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, with_default: bool) -> String {
+    let syntax = match &key.value {
+        ValueType::Texts(_)
+        | ValueType::Labels(_)
+        | ValueType::RequestHeaders(_)
+        | ValueType::AnswerHeaders(_)
+        | ValueType::Steps(_) => " (repeatable)",
+        ValueType::Names(_)
+        | ValueType::Regions(_)
+        | ValueType::Words(..)
+        | ValueType::Events(_) => " (comma-separated)",
+        _ => "",
+    };
+    match key.documented_default().filter(|_| with_default) {
+        Some(default) => format!("{}{syntax} [default: {default}]", flag.help),
+        None => format!("{}{syntax}", flag.help),
+    }
+}
+
+/// The heading of a flag that applies to only some check or channel types.
+pub(super) fn heading<M: FromFlags>(flag: &Flag) -> Option<String> {
+    let having = kinds::<M>().filter(|kind| kind.key(flag.id()).is_some());
+    match &having.collect::<Vec<_>>()[..] {
+        [] => None,
+        all if all.len() == kinds::<M>().count() => None,
+        [only] => Some(format!("Options for {}s", only.table.noun())),
+        [others @ .., last] => {
+            let others: Vec<String> = others
+                .iter()
+                .map(|kind| format!("--{}", kind.name))
+                .collect();
+            Some(format!(
+                "Options for {} and --{}",
+                others.join(", "),
+                last.name
+            ))
+        }
+    }
+}
