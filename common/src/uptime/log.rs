@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
 use super::{
     DAY, Daily, IN_MEMORY, MARK_EVERY, Mark, Marked, Outage, RUNNING_MAX, Span, Spans, Uptime,
@@ -340,6 +341,15 @@ fn is_met(outage: Span, span: Span) -> bool {
 #[must_use]
 pub fn next_mark(now: Time) -> Time {
     minute(now) + MARK_EVERY
+}
+
+/// How long to wait after the mark for the time `marked` was stored.
+///
+/// Storing can finish in the next minute, which is then due immediately. The wait is at most a minute,
+/// even if the clock was set back.
+#[must_use]
+pub fn until_next_mark(marked: Time, now: Time) -> Duration {
+    next_mark(marked.min(now)).since(now)
 }
 
 fn minute(time: Time) -> Time {

@@ -27,7 +27,7 @@ mod outage;
 mod spans;
 
 pub use figures::{Daily, Outage, Percent, Uptime};
-pub use log::{Judged, UptimeAt, UptimeLog, next_mark};
+pub use log::{Judged, UptimeAt, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
 pub use spans::{Span, Spans};
 

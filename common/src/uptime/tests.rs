@@ -435,3 +435,12 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_mark_that_is_stored_in_the_next_minute_does_not_skip_that_minute() {
+    let wait = |marked, now| until_next_mark(Time::from_millis(marked), Time::from_millis(now));
+    assert_eq!(wait(60_000, 60_250), Duration::from_millis(59_750));
+    assert_eq!(wait(119_900, 120_100), Duration::ZERO);
+    // The clock was set back while the mark was stored.
+    assert_eq!(wait(600_000, 90_000), Duration::from_secs(30));
+}

@@ -15,7 +15,7 @@ use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{IN_MEMORY, Judged, UptimeLog, next_mark, outages};
+use vigilmon_common::uptime::{IN_MEMORY, Judged, UptimeLog, outages, until_next_mark};
 
 use super::context::EngineContext;
 use super::statuses::HeartbeatStatuses;
@@ -69,9 +69,8 @@ pub(crate) async fn run(
     let marking = async {
         agents_are_back(&context).await;
         loop {
-            mark(&context, &heartbeats).await?;
-            let now = context.clock.now();
-            tokio::time::sleep(next_mark(now).since(now)).await;
+            let marked = mark(&context, &heartbeats).await?;
+            tokio::time::sleep(until_next_mark(marked, context.clock.now())).await;
         }
     };
     tokio::select! {
@@ -100,17 +99,17 @@ async fn agents_are_back(context: &EngineContext) {
     }
 }
 
-/// Marks the present minute; first on the disk, then in memory.
+/// Marks the present minute; first on the disk, then in memory. Returns the time that it marked.
 pub(crate) async fn mark(
     context: &EngineContext,
     heartbeats: &HeartbeatStatuses,
-) -> Result<(), StoreError> {
+) -> Result<Time, StoreError> {
     let now = context.clock.now();
     let all = judged(context, heartbeats);
     let marks = context.uptime.read().marks(&all, now);
     context.stores.history.mark(&marks).await?;
     context.uptime.write().marked(&marks, &all, now);
-    Ok(())
+    Ok(now)
 }
 
 /// How all that exists stands.
