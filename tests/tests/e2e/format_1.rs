@@ -1,7 +1,8 @@
-//! What was stored by the first release, commit `827cbcb`, opens whole, and its commands still exist.
+//! Data that a release stored opens completely, and the commands of the first release still exist.
 //!
-//! `tests/samples/format-1` holds a data folder and a backup that its programs made, and what they
-//! printed about them. Nobody listens at the addresses in it.
+//! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
+//! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`.
+//! Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,8 +17,10 @@ use vigilmon_tests::up::{Options, Up};
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
+    "active",
     "deadline_at",
     "incident",
+    "next",
     "next_expected_at",
     "reason",
     "regions",
@@ -25,17 +28,29 @@ const LIVE: &[&str] = &[
     "since",
     "status",
     "unobserved_at",
+    "uptime",
     "url",
 ];
 
-fn sample(name: &str) -> PathBuf {
-    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("samples/format-1");
-    samples.join(name)
+fn sample(format: u32, name: &str) -> PathBuf {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("samples");
+    samples.join(format!("format-{format}")).join(name)
 }
 
-fn said() -> Value {
-    let text = std::fs::read_to_string(sample("said.json")).expect("the sample is there");
+fn said(format: u32) -> Value {
+    let text = std::fs::read_to_string(sample(format, "said.json")).expect("the sample is there");
     serde_json::from_str(&text).expect("it is JSON")
+}
+
+/// A new directory with the sample's data directory in it.
+fn unpacked(format: u32) -> TempDir {
+    let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
+    let unpacked = Command::new("tar")
+        .args(["xzf", sample(format, "data.tar.gz").to_str().unwrap(), "-C"])
+        .arg(folder.path())
+        .status();
+    assert!(unpacked.expect("tar is there").success());
+    folder
 }
 
 /// Whether what was said before is still so; later versions may add fields.
@@ -72,30 +87,16 @@ fn same_settings(said: &Value, cli: &Cli) {
     }
 }
 
-#[test]
-fn a_data_folder_of_format_1_opens_whole() {
-    let said = said();
-    let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
-    let unpacked = Command::new("tar")
-        .args(["xzf", sample("data.tar.gz").to_str().unwrap(), "-C"])
-        .arg(folder.path())
-        .status();
-    assert!(unpacked.expect("tar is there").success());
-
-    let up = Up::start_in(folder, &Options::new());
+/// Opens the sample's data directory and compares what all formats have.
+fn opens_whole(format: u32) -> Up {
+    let said = said(format);
+    let up = Up::start_in(unpacked(format), &Options::new());
     let cli = up.cli();
     same_settings(&said, &cli);
     same_objects(&said["heartbeats"], &cli.rows(&["heartbeat", "list"]));
     same_objects(&said["incidents"], &cli.rows(&["incident", "list"]));
-    // Nobody noted then what was observed: there are outages, and no figure.
-    let day = ["--since", "2026-12-17", "--until", "2026-12-17 20:33"];
-    let api = &cli.rows(&[&["uptime", "api"], &day[..]].concat())[0];
-    assert_eq!(
-        (&api["outages"], &api["uptime_percent"]),
-        (&json!(2), &Value::Null)
-    );
     for (incident, why) in said["why"].as_object().unwrap() {
-        // The stored evidence is unchanged. The first release printed its labels in lower case.
+        // The stored evidence is unchanged. Releases before 0.2.0 printed its labels in lower case.
         let why = why.as_str().unwrap().replace("  rule  ", "  Rule  ");
         let why = why.replace("  otherwise  ", "  Otherwise  ");
         assert_eq!(cli.ok(&["incident", "why", incident]), why);
@@ -109,22 +110,47 @@ fn a_data_folder_of_format_1_opens_whole() {
     std::fs::write(&export, said["export"].as_str().unwrap()).unwrap();
     let applied = cli.ok(&["apply", "-f", export.to_str().unwrap()]);
     assert_eq!(applied, "no changes\n");
+    up
+}
+
+#[track_caller]
+fn same_silences_and_status_page(said: &Value, cli: &Cli) {
+    same_objects(&said["silences"], &cli.rows(&["silence", "list"]));
+    let page = cli.json(&["status-page", "show", "acme"]);
+    same_objects(&json!([said["status_page"]]), &[page]);
 }
 
 #[test]
-fn a_backup_of_format_1_is_restored_whole() {
+fn a_data_directory_of_format_1_opens_whole() {
+    let up = opens_whole(1);
+    let cli = up.cli();
+    // Nobody noted then what was observed: there are outages, and no figure.
+    let day = ["--since", "2026-12-17", "--until", "2026-12-17 20:33"];
+    let api = &cli.rows(&[&["uptime", "api"], &day[..]].concat())[0];
+    assert_eq!(
+        (&api["outages"], &api["uptime_percent"]),
+        (&json!(2), &Value::Null)
+    );
+}
+
+#[test]
+fn a_data_directory_of_format_4_opens_whole() {
+    same_silences_and_status_page(&said(4), &opens_whole(4).cli());
+}
+
+/// Restores the sample's backup and compares its settings.
+fn is_restored_whole(format: u32) -> Up {
     let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
     let data = folder.path().join("data");
-    let keys = TempDir::new().unwrap();
-    let unpacked = Command::new("tar")
-        .args(["xzf", sample("data.tar.gz").to_str().unwrap(), "-C"])
-        .arg(keys.path())
-        .status();
-    assert!(unpacked.expect("tar is there").success());
-    let keys = keys.path().join("data");
+    let original = unpacked(format);
+    let keys = original.path().join("data");
     let restored = Plan::new(programs::vigilmon("vigilmon-coordinator"))
         .args([Path::new("restore"), Path::new("--data"), &data])
-        .args([sample("backup").as_path(), Path::new("--keys"), &keys])
+        .args([
+            sample(format, "backup").as_path(),
+            Path::new("--keys"),
+            &keys,
+        ])
         .command()
         .output()
         .unwrap();
@@ -132,12 +158,23 @@ fn a_backup_of_format_1_is_restored_whole() {
     std::fs::copy(keys.join("context.toml"), data.join("context.toml")).unwrap();
 
     let up = Up::start_in(folder, &Options::new());
-    same_settings(&said(), &up.cli());
+    same_settings(&said(format), &up.cli());
+    up
+}
+
+#[test]
+fn a_backup_of_format_1_is_restored_whole() {
+    is_restored_whole(1);
+}
+
+#[test]
+fn a_backup_of_format_4_is_restored_whole() {
+    same_silences_and_status_page(&said(4), &is_restored_whole(4).cli());
 }
 
 #[test]
 fn every_flag_of_format_1_still_exists() {
-    let said = said();
+    let said = said(1);
     let folder = TempDir::new().unwrap();
     for (command, help) in said["help"].as_object().unwrap() {
         let arguments: Vec<&str> = command.split(' ').chain(["--help"]).collect();
