@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use tonic::Status;
 use url::{Host, Url};
 use vigilmon_common::cluster::{Concern, Identity};
+use vigilmon_common::id::TokenId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Reason, ReasonCode};
@@ -29,6 +30,8 @@ const UNHEARD_MAX: usize = 10;
 /// How an agent that is gone comes back. The unit has the same name in every package.
 const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
      (`journalctl -u vigilmon-agent`)";
+/// How long before an agent token expires `doctor` starts to warn.
+const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
 /// Most findings of one kind.
 const FINDINGS_MAX: usize = 50;
 
@@ -40,6 +43,7 @@ impl Api {
             let directory = self.engine.directory().read();
             found.extend(regions(&directory));
             found.extend(agents(&directory, now));
+            found.extend(agent_tokens(&directory, now));
             found.extend(channels(&directory));
             found.extend(links(&directory, &self.public_url));
             found.extend(status_pages(&directory));
@@ -211,6 +215,40 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
         found.push(warn(text, "run `vigilmon agent show` for details"));
     }
     found
+}
+
+/// Expired and expiring tokens that agents depend on. A token is only checked when an agent
+/// connects, so its expiry has no visible effect until the next reconnection.
+fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
+    let mut users: BTreeMap<TokenId, Vec<&AgentView>> = BTreeMap::new();
+    let agents = directory.agents().values();
+    for agent in agents.filter(|agent| agent.record.revoked_at.is_none()) {
+        users.entry(agent.record.token).or_default().push(agent);
+    }
+    let found = users.into_iter().filter_map(|(id, agents)| {
+        let token = directory.agent_token_by_id(id)?;
+        let expires_at = token.expires_at?;
+        if expires_at.since(now) > TOKEN_EXPIRY_WARNING {
+            return None;
+        }
+        let region = &token.region;
+        let who = match agents.as_slice() {
+            [agent] => agent.record.name.to_string(),
+            several => counted(several.len(), "agent"),
+        };
+        let expiry = if expires_at > now {
+            format!("expires at {expires_at}; after that, it cannot be used to reconnect")
+        } else {
+            format!("expired at {expires_at} and cannot be used to reconnect")
+        };
+        let text = format!("the token of {who} in {region} {expiry}");
+        let remedy = format!(
+            "run `vigilmon agent token add --region {region}`, restart each agent with the new \
+             token, then run `vigilmon agent token revoke {id}`"
+        );
+        Some(finding("agents", FindingLevel::Warn, text, &remedy))
+    });
+    found.take(FINDINGS_MAX).collect()
 }
 
 fn channels(directory: &Directory) -> Vec<Finding> {

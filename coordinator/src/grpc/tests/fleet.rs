@@ -2,12 +2,17 @@
 
 use std::time::Duration;
 
+use tokio::sync::mpsc;
 use tonic::Code;
+use vigilmon_common::id::{BootId, SessionId};
+use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Health;
 use vigilmon_proto::v1;
+use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
-use super::scene::Scene;
+use super::scene::{FastClock, Scene};
+use crate::engine::{Actor, Arrival, SESSION_QUEUE};
 
 #[tokio::test]
 async fn the_fleet_is_listed_and_its_tokens_revoked() {
@@ -125,5 +130,59 @@ async fn the_lateness_shown_is_the_greatest_of_the_agents_that_are_connected() {
     east.leave().await;
     assert!(scene.engine.answers().await);
     assert_eq!(shown().await.as_deref(), Some("1.0"));
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn doctor_warns_before_and_after_an_agent_token_expires() {
+    const DAY: Duration = Duration::from_hours(24);
+    let clock = FastClock::start();
+    let scene = Scene::start_by(clock.clone()).await;
+    let _permanent = scene.agent("us-east").await;
+    let region = Region::parse("eu-west").unwrap();
+    let create = async || {
+        let (by, ttl) = (Actor::coordinator(), Some(DAY * 30));
+        let created = scene
+            .engine
+            .create_agent_token(by, region.clone(), String::new(), ttl);
+        created.await.unwrap().0
+    };
+    let (token, _unused) = (create().await, create().await);
+    let arrival = Arrival {
+        token: token.id,
+        name: Name::parse("rack-7").unwrap(),
+        region: region.clone(),
+        boot: BootId::from_bytes([1; 16]),
+        build: "test".to_owned(),
+        capabilities: Vec::new(),
+        session: SessionId::from_bytes([3; 16]),
+    };
+    let (sender, _inbox) = mpsc::channel(SESSION_QUEUE);
+    scene.engine.connect(arrival, sender).await.unwrap();
+    let warnings = async || {
+        let mut admin = AdminServiceClient::new(scene.authorized());
+        let response = admin.diagnose(v1::DiagnoseRequest::default()).await;
+        let mut findings = response.unwrap().into_inner().findings;
+        findings.retain(|finding| finding.text.starts_with("the token of"));
+        findings
+    };
+    assert_eq!(warnings().await, []);
+
+    for expected in ["expires at", "expired at"] {
+        clock.skip(DAY * 20);
+        let [warning] = warnings().await.try_into().unwrap();
+        assert_eq!(warning.level(), v1::FindingLevel::Warn);
+        let expected = format!("rack-7 in eu-west {expected}");
+        assert!(warning.text.contains(&expected), "{warning:?}");
+        assert!(warning.remedy.contains(&token.id.to_string()));
+    }
+
+    let revoke = v1::RevokeAgentTokenRequest {
+        r#ref: token.id.to_string(),
+    };
+    let mut fleet = FleetServiceClient::new(scene.authorized());
+    fleet.revoke_agent_token(revoke).await.unwrap();
+    assert_eq!(warnings().await, []);
+    drop(fleet);
     scene.stop().await;
 }
