@@ -8,6 +8,9 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::RUNNING_MAX;
+use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
 
 use super::context::EngineContext;
 use crate::store::{Change, HistoryRecord};
@@ -31,13 +34,26 @@ const CLOSED_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
 pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut retention = retention_clock(&context).await?;
+    let mut was_held = false;
     let mut sweeps = 0_u64;
     let mut may_summarise = false;
     loop {
         tokio::select! {
             () = stop.cancelled() => return Ok(()),
             _ = tick.tick() => {
-                sweep(&context, sweeps.is_multiple_of(SEAL_AT)).await?;
+                let now = context.clock.now();
+                let trusted = retention.read(now, context.clock.monotonic());
+                let is_held = trusted < now;
+                if is_held && !was_held {
+                    tracing::warn!(
+                        from = %trusted,
+                        to = %now,
+                        "delaying retention by up to a day after a clock jump or a downtime"
+                    );
+                }
+                was_held = is_held;
+                sweep(&context, sweeps.is_multiple_of(SEAL_AT), trusted).await?;
                 sweeps += 1;
                 may_summarise = true;
             }
@@ -49,21 +65,35 @@ pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyh
     }
 }
 
-async fn sweep(context: &EngineContext, seals: bool) -> anyhow::Result<()> {
-    let now = context.clock.now();
+async fn retention_clock(context: &EngineContext) -> anyhow::Result<RetentionClock> {
+    let (now, monotonic) = (context.clock.now(), context.clock.monotonic());
+    let history = &context.stores.history;
+    let mut marks = history.marks(now - HOLD * 2).await?;
+    if !RetentionClock::is_covered_by(&marks, now) {
+        // The store starts reading `RUNNING_MAX` before the given time.
+        marks = history.marks(Time::EPOCH + RUNNING_MAX).await?;
+    }
+    Ok(RetentionClock::new(&marks, now, monotonic))
+}
+
+/// Retention periods are measured from `trusted`, which lags behind the clock after a jump.
+async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::Result<()> {
     let history = &context.stores.history;
     context.stores.settle().await?;
     if seals {
-        history.seal(context.applied.stored(), now).await?;
+        history
+            .seal(context.applied.stored(), context.clock.now())
+            .await?;
     }
-    history.drop_before(now - RAW_KEPT).await?;
-    history.drop_summaries_before(now - FIGURES_KEPT).await?;
-    history.drop_marks_before(now - FIGURES_KEPT).await?;
-    let old = context
-        .incidents
-        .all()
-        .into_iter()
-        .filter(|i| i.resolved_at.is_some_and(|at| now.since(at) > CLOSED_KEPT));
+    history.drop_before(trusted - RAW_KEPT).await?;
+    history
+        .drop_summaries_before(trusted - FIGURES_KEPT)
+        .await?;
+    history.drop_marks_before(trusted - FIGURES_KEPT).await?;
+    let old = context.incidents.all().into_iter().filter(|i| {
+        i.resolved_at
+            .is_some_and(|at| trusted.since(at) > CLOSED_KEPT)
+    });
     let old: Vec<_> = old.collect();
     if old.is_empty() {
         return Ok(());
@@ -80,4 +110,73 @@ async fn sweep(context: &EngineContext, seals: bool) -> anyhow::Result<()> {
         context.incidents.remove(incident.id);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+    use vigilmon_common::heartbeat::Signal;
+    use vigilmon_common::uptime::Span;
+
+    use super::*;
+    use crate::engine::testkit::{Scene, every};
+
+    const TWO_YEARS: Duration = Duration::from_hours(2 * 365 * 24);
+
+    /// The test clock does not drive tokio's timers, so this only runs the periodic tasks.
+    async fn run_periodic_tasks() {
+        sleep(EVERY * 2).await;
+    }
+
+    async fn has_marks_before(scene: &Scene, time: Time) -> bool {
+        let marks = scene.stores.history.marks(time - HOLD).await.unwrap();
+        marks
+            .iter()
+            .any(|mark| mark.from <= time && mark.to.is_some())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn observed_time_survives_a_clock_that_is_briefly_wrong() {
+        let scene = Scene::start().await;
+        let job = scene.create("job", every(86_400)).await;
+        scene.ping(job, Signal::Success).await;
+        let from = scene.now();
+        for _ in 0..5 {
+            run_periodic_tasks().await;
+            scene.clock.advance(EVERY);
+        }
+        let to = from + EVERY * 3;
+        let observed = async || {
+            let job = scene.engine.watched("job").unwrap();
+            let uptime = scene.engine.uptime(&[job], Span { from, to }).await;
+            uptime.unwrap()[0].observed
+        };
+        let before = observed().await;
+        assert!(!before.is_zero());
+
+        let jump = i64::try_from(TWO_YEARS.as_millis()).unwrap();
+        for step in [jump, -jump] {
+            scene.clock.step(step);
+            run_periodic_tasks().await;
+        }
+        assert!(has_marks_before(&scene, from).await);
+        assert_eq!(observed().await, before);
+        scene.stop().await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn retention_waits_a_day_after_a_jump_across_restarts() {
+        let mut scene = Scene::start().await;
+        let started = scene.now();
+        run_periodic_tasks().await;
+        for downtime in [TWO_YEARS, EVERY] {
+            scene = scene.again(downtime).await;
+            run_periodic_tasks().await;
+            assert!(has_marks_before(&scene, started).await);
+        }
+        scene.clock.advance(HOLD);
+        run_periodic_tasks().await;
+        assert!(!has_marks_before(&scene, started).await);
+        scene.stop().await;
+    }
 }

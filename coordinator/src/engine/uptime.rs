@@ -15,6 +15,7 @@ use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::retention::CLOCK_JUMP;
 use vigilmon_common::uptime::{IN_MEMORY, Judged, UptimeLog, outages, until_next_mark};
 
 use super::context::EngineContext;
@@ -66,10 +67,15 @@ pub(crate) async fn run(
     heartbeats: HeartbeatStatuses,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
+    let mut previous = context.clock.now();
     let marking = async {
         agents_are_back(&context).await;
         loop {
             let marked = mark(&context, &heartbeats).await?;
+            if previous.since(marked) > CLOCK_JUMP {
+                reload(&context, marked).await?;
+            }
+            previous = marked;
             tokio::time::sleep(until_next_mark(marked, context.clock.now())).await;
         }
     };
@@ -77,6 +83,20 @@ pub(crate) async fn run(
         ended = marking => ended,
         () = stop.cancelled() => Ok(()),
     }
+}
+
+/// Restores the past that the in-memory log discarded as too old while the clock was ahead.
+/// Ongoing spans are never discarded, so they are left to their owners.
+async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
+    let incidents = context.incidents.all();
+    context.stores.settle().await?;
+    let mut marks = context.stores.history.marks(now - IN_MEMORY).await?;
+    marks.extend(incidents.iter().flat_map(|incident| outages(incident)));
+    let mut log = context.uptime.write();
+    for mark in marks.iter().filter(|mark| mark.to.is_some()) {
+        log.take(mark);
+    }
+    Ok(())
 }
 
 /// Waits for the agents that had a session when the coordinator ended, but not for long.
