@@ -18,23 +18,34 @@ pub(crate) fn check(client: &ClientCertificate) -> Result<(), String> {
     let certificates = certificates.map_err(|_| "the certificate cannot be read".to_owned())?;
     let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes());
     let key = key.map_err(|_| "the key cannot be read".to_owned())?;
-    let unusable = || "the certificate and key cannot be used for TLS".to_owned();
+    match pair(certificates, key) {
+        Ok(_) => Ok(()),
+        Err(rustls::Error::InconsistentKeys(_)) => {
+            Err("the key does not match the certificate".to_owned())
+        }
+        Err(_) => Err("the certificate and key cannot be used for TLS".to_owned()),
+    }
+}
+
+/// Combines a client certificate of any X.509 version with its key, if they match.
+pub(super) fn pair(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> Result<CertifiedKey, rustls::Error> {
     let key = aws_lc_rs::default_provider()
         .key_provider
-        .load_private_key(key);
-    let pair = CertifiedKey::new(certificates, key.map_err(|_| unusable())?);
-    let belongs = match pair.keys_match() {
-        Ok(()) => true,
-        Err(rustls::Error::InconsistentKeys(why)) => why == InconsistentKeys::Unknown,
+        .load_private_key(key)?;
+    let pair = CertifiedKey::new(chain, key);
+    match pair.keys_match() {
+        Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(pair),
         // `webpki` reads only X.509 version 3. `openssl x509 -req` before 3.2 makes version 1, which servers accept.
         Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
-            contains_public_key(&pair)
+            match contains_public_key(&pair) {
+                true => Ok(pair),
+                false => Err(InconsistentKeys::KeyMismatch.into()),
+            }
         }
-        Err(_) => return Err(unusable()),
-    };
-    match belongs {
-        true => Ok(()),
-        false => Err("the key does not match the certificate".to_owned()),
+        Err(error) => Err(error),
     }
 }
 

@@ -85,13 +85,31 @@ impl Certificate {
     /// # Errors
     /// One cannot be read, or they do not fit each other.
     pub fn read(cert: &Path, key: &Path) -> Result<Self, CertificateError> {
+        Self::read_with(cert, key, Self::new)
+    }
+
+    /// Reads a client certificate, which may also be X.509 version 1.
+    pub(crate) fn read_client(cert: &Path, key: &Path) -> Result<Self, CertificateError> {
+        Self::read_with(cert, key, |chain, key| {
+            super::client_certificate::pair(chain, key).map(|pair| Self(Arc::new(pair)))
+        })
+    }
+
+    fn read_with(
+        cert: &Path,
+        key: &Path,
+        build: impl FnOnce(
+            Vec<CertificateDer<'static>>,
+            PrivateKeyDer<'static>,
+        ) -> Result<Self, rustls::Error>,
+    ) -> Result<Self, CertificateError> {
         let chain = tls::read(cert)
             .and_then(|pem| tls::certificates(&pem, &cert.display().to_string()))
             .map_err(CertificateError::Certificate)?;
         let private = tls::read(key)
             .and_then(|pem| tls::private_key(&pem, &key.display().to_string()))
             .map_err(CertificateError::Key)?;
-        Self::new(chain, private).map_err(|error| CertificateError::Misfit {
+        build(chain, private).map_err(|error| CertificateError::Misfit {
             cert: cert.to_owned(),
             key: key.to_owned(),
             error,

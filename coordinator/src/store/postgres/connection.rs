@@ -4,7 +4,9 @@
 //! cancelled takes its connection with it; the next one connects anew. The caller drives the socket: no
 //! task is needed, and a warning is known to be of its statement.
 
+use std::collections::BTreeMap;
 use std::error::Error as _;
+use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,7 +16,7 @@ use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream, FuturesUnordered};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::{sleep, timeout};
-use tokio_postgres::config::{ChannelBinding, SslMode};
+use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
 use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{AsyncMessage, Client, Config, Error};
@@ -28,6 +30,11 @@ use super::url::{DatabaseUrl, Server};
 const VERSION_MIN: i64 = 14;
 /// The server that answered last is asked so much earlier than the others.
 const HEAD_START: Duration = Duration::from_millis(250);
+/// How long the other servers may still respond before a new primary replaces the previous one.
+/// Short, because a lease renewal may be waiting.
+const SWITCH_GRACE: Duration = Duration::from_millis(500);
+/// The value of `Database::primary` before the first connection.
+const NO_PRIMARY: usize = usize::MAX;
 const CANCEL_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) const UNIQUE_VIOLATION: &str = "23505";
@@ -217,7 +224,7 @@ impl Database {
     pub(super) fn new(url: DatabaseUrl) -> Arc<Self> {
         Arc::new(Self {
             url,
-            primary: AtomicUsize::new(0),
+            primary: AtomicUsize::new(NO_PRIMARY),
         })
     }
 
@@ -230,11 +237,15 @@ impl Database {
         }
     }
 
-    /// Asks all servers side by side: a dead one must not use up the lease.
+    /// Connects to the primary, trying all servers concurrently so that a dead one does not use
+    /// up the lease.
+    ///
+    /// A process stays with its primary while that accepts writes. Without one, it cannot know
+    /// which of two writable servers has the current data, so it uses neither.
     async fn connect(&self) -> Result<Open, DatabaseError> {
         let primary = self.primary.load(Ordering::Relaxed);
         let attempt = |at: usize| async move {
-            if at != primary {
+            if primary != NO_PRIMARY && at != primary {
                 sleep(HEAD_START).await;
             }
             let open = timeout(
@@ -249,26 +260,98 @@ impl Database {
         };
         let mut attempts: FuturesUnordered<_> = (0..self.url.servers.len()).map(attempt).collect();
         let (mut reasons, mut refusal) = (Vec::new(), None);
-        while let Some((at, open)) = attempts.next().await {
-            match open {
-                Ok(open) => {
-                    self.primary.store(at, Ordering::Relaxed);
-                    return Ok(open);
+        let mut writable = Vec::new();
+        let mut grace = None;
+        loop {
+            let next = match &mut grace {
+                None => attempts.next().await,
+                Some(grace) => tokio::select! {
+                    biased;
+                    next = attempts.next() => next,
+                    () = grace => None,
+                },
+            };
+            match next {
+                None => break,
+                Some((at, Ok(open))) if at == primary => return Ok(open),
+                Some((at, Ok(open))) => {
+                    writable.push((at, open));
+                    if primary != NO_PRIMARY && grace.is_none() {
+                        grace = Some(Box::pin(sleep(SWITCH_GRACE)));
+                    }
                 }
-                Err(DatabaseError::Unavailable(why)) => reasons.push(why),
-                Err(other) => refusal = Some(other),
+                Some((_, Err(DatabaseError::Unavailable(why)))) => reasons.push(why),
+                Some((_, Err(other))) => refusal = Some(other),
             }
+        }
+        if writable.len() > 1 {
+            timeout(
+                self.url.connect_timeout,
+                self.ensure_same_server(&mut writable),
+            )
+            .await
+            .unwrap_or(Err(DatabaseError::Timeout))?;
+        }
+        if let Some((at, open)) = writable.into_iter().next() {
+            self.primary.store(at, Ordering::Relaxed);
+            return Ok(open);
         }
         reasons.sort();
         reasons.dedup();
         Err(refusal.unwrap_or_else(|| unavailable(reasons.join("; "))))
     }
 
+    /// Rejects a split brain, but allows several addresses or poolers for one server.
+    async fn ensure_same_server(
+        &self,
+        writable: &mut [(usize, Open)],
+    ) -> Result<(), DatabaseError> {
+        // A promoted replica keeps its primary's system identifier, so compare start times (in µs).
+        let sql = "SELECT extract(epoch FROM pg_postmaster_start_time())::text AS started";
+        let mut servers = BTreeMap::new();
+        for (_, open) in writable {
+            for row in open.query(sql, &[], &self.url).await? {
+                servers.insert(row.text("started").to_owned(), open.server.to_string());
+            }
+        }
+        if servers.len() < 2 {
+            return Ok(());
+        }
+        let servers: Vec<String> = servers.into_values().collect();
+        Err(DatabaseError::Refused(format!(
+            "more than one server accepts writes ({}), which could result in two leaders; stop \
+             the former primary, or rebuild it as a replica",
+            servers.join(", ")
+        )))
+    }
+
     async fn connect_to(&self, server: &Server) -> Result<Open, DatabaseError> {
         let url = &self.url;
-        let (socket, local) = socket(server).await.map_err(unavailable)?;
-        let connected = config(url, server).connect_raw(socket, tls(server)).await;
-        let (client, mut connection) = connected.map_err(|error| classify(&error, url))?;
+        let mut config = config(url, server);
+        let (stream, local) = socket(server).await.map_err(unavailable)?;
+        let mut connected = config.connect_raw(stream, tls(server)).await;
+        // As in libpq, optional TLS falls back to plaintext for a `hostnossl` rule.
+        if matches!(server.tls.demand, Demand::Prefer)
+            && !matches!(url.channel_binding, Demand::Require)
+            && connected.as_ref().is_err_and(is_hba_rejection)
+        {
+            let (stream, _) = socket(server).await.map_err(unavailable)?;
+            config.ssl_mode(SslMode::Disable);
+            let plain = config.connect_raw(stream, tls(server)).await;
+            if !plain.as_ref().is_err_and(is_hba_rejection) {
+                connected = plain;
+            }
+        }
+        let (client, mut connection) = connected.map_err(|error| match classify(&error, url) {
+            DatabaseError::Unavailable(why)
+                if server.tls.direct && error.to_string().contains("TLS handshake") =>
+            {
+                unavailable(format!(
+                    "{why}; sslnegotiation=direct requires PostgreSQL 17 or later"
+                ))
+            }
+            other => other,
+        })?;
         let messages = stream::poll_fn(move |context| connection.poll_message(context)).boxed();
         let mut open = Open {
             client,
@@ -303,9 +386,12 @@ impl Database {
 
 type Socket = Either<TcpStream, UnixStream>;
 
-async fn socket(Server { host, port, .. }: &Server) -> std::io::Result<(Socket, IpAddr)> {
+async fn socket(Server { host, port, .. }: &Server) -> io::Result<(Socket, IpAddr)> {
     if host.starts_with('/') {
-        let socket = UnixStream::connect(format!("{host}/.s.PGSQL.{port}")).await?;
+        let path = format!("{host}/.s.PGSQL.{port}");
+        let socket = UnixStream::connect(&path)
+            .await
+            .map_err(|error| io::Error::new(error.kind(), format!("{path}: {error}")))?;
         return Ok((Either::Right(socket), Ipv4Addr::LOCALHOST.into()));
     }
     let socket = TcpStream::connect((host.as_str(), *port)).await?;
@@ -340,6 +426,9 @@ fn config(url: &DatabaseUrl, server: &Server) -> Config {
         Demand::Prefer => SslMode::Prefer,
         Demand::Require => SslMode::Require,
     });
+    if server.tls.direct {
+        config.ssl_negotiation(SslNegotiation::Direct);
+    }
     config.channel_binding(match url.channel_binding {
         Demand::Disable => ChannelBinding::Disable,
         Demand::Prefer => ChannelBinding::Prefer,
@@ -350,6 +439,14 @@ fn config(url: &DatabaseUrl, server: &Server) -> Config {
 
 fn unavailable(why: impl ToString) -> DatabaseError {
     DatabaseError::Unavailable(why.to_string())
+}
+
+/// Whether `pg_hba.conf` has no rule that allows the connection. Failed authentication can have
+/// the same SQLSTATE, and must not cause the password to be sent again without TLS.
+fn is_hba_rejection(error: &Error) -> bool {
+    error.as_db_error().is_some_and(|error| {
+        error.code().code() == "28000" && error.message().contains("pg_hba.conf")
+    })
 }
 
 /// Tells what passes by itself from what needs an operator.
@@ -364,6 +461,9 @@ fn classify(error: &Error, url: &DatabaseUrl) -> DatabaseError {
         "28P01" => password,
         // PgBouncer has one code for all that it refuses.
         "08P01" if text.contains("authentication failed") => password,
+        _ if is_hba_rejection(error) => "allow the connection in pg_hba.conf, or match its rule: \
+             use sslmode=disable for hostnossl, and sslmode=require or stricter for hostssl"
+            .to_owned(),
         "28000" => format!(
             "allow the role in pg_hba.conf; if the role does not exist, run: CREATE ROLE {role} \
              LOGIN PASSWORD '…';"
@@ -394,7 +494,8 @@ fn classify_local(error: &Error) -> DatabaseError {
         .map_or_else(|| error.to_string(), ToString::to_string);
     let remedy = match &text {
         text if text.contains("UnsupportedCertVersion") => {
-            "configure the server with an X.509 version 3 certificate"
+            "configure the server with an X.509 version 3 certificate, or use sslmode=require \
+             without sslrootcert to encrypt without verification"
         }
         text if text.contains("not valid for name") => {
             "use a hostname listed in the server's certificate, or sslmode=verify-ca with \
@@ -415,4 +516,48 @@ fn classify_local(error: &Error) -> DatabaseError {
         _ => return unavailable(text),
     };
     DatabaseError::Refused(format!("{text}; {remedy}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::server::Acceptor;
+    use tokio::net::TcpListener;
+    use tokio_rustls::LazyConfigAcceptor;
+
+    use super::*;
+
+    async fn connection_error(url: &str) -> String {
+        let database = Database::new(DatabaseUrl::parse(url, "--store").unwrap());
+        database
+            .connection()
+            .connect()
+            .await
+            .unwrap_err()
+            .to_string()
+    }
+
+    #[tokio::test]
+    async fn the_error_for_a_missing_socket_contains_its_path() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().display().to_string();
+        let url = format!("postgres://u@{}:7/db", path.replace('/', "%2F"));
+        let error = connection_error(&url).await;
+        assert!(error.contains(&format!("{path}/.s.PGSQL.7: ")), "{error}");
+    }
+
+    #[tokio::test]
+    async fn direct_negotiation_starts_with_a_client_hello_that_offers_alpn() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let url = format!("postgres://u@{address}/db?sslnegotiation=direct");
+        let server = async {
+            let (stream, _) = listener.accept().await.unwrap();
+            let start = LazyConfigAcceptor::new(Acceptor::default(), stream)
+                .await
+                .unwrap();
+            assert!(start.client_hello().alpn().unwrap().eq([b"postgresql"]));
+        };
+        let (error, ()) = tokio::join!(connection_error(&url), server);
+        assert!(error.contains("PostgreSQL 17"), "{error}");
+    }
 }

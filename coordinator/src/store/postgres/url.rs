@@ -8,7 +8,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 
@@ -17,9 +17,11 @@ use super::tls::{self, Demand, Tls};
 const PORT: u16 = 5432;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const SHAPE: &str = "use postgres://USER:PASSWORD@HOST:PORT/DATABASE";
+/// Characters that are percent-encoded when a socket directory is displayed.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// The parameters, each with the words that it takes; none: any text.
-const PARAMETERS: [(&str, &[&str]); 15] = [
+const PARAMETERS: [(&str, &[&str]); 24] = [
     (
         "sslmode",
         &[
@@ -31,6 +33,8 @@ const PARAMETERS: [(&str, &[&str]); 15] = [
             "verify-full",
         ],
     ),
+    ("ssl", &["true"]),
+    ("sslnegotiation", &["postgres", "direct"]),
     ("sslrootcert", &[]),
     ("sslcert", &[]),
     ("sslkey", &[]),
@@ -46,6 +50,15 @@ const PARAMETERS: [(&str, &[&str]); 15] = [
     // These two ask for what is done anyway: a server that writes, and no named statements.
     ("target_session_attrs", &["any", "read-write", "primary"]),
     ("pgbouncer", &["true", "false"]),
+    // Only values that allow what the client always does: no GSSAPI encryption, and UTF-8.
+    ("gssencmode", &["disable", "prefer"]),
+    ("client_encoding", &["utf8", "utf-8", "unicode", "auto"]),
+    // Ignored: statement timeouts already detect a dead connection.
+    ("keepalives", &[]),
+    ("keepalives_idle", &[]),
+    ("keepalives_interval", &[]),
+    ("keepalives_count", &[]),
+    ("tcp_user_timeout", &[]),
 ];
 
 /// Where a database is and how to get in. Neither `Display` nor `Debug` shows the password.
@@ -69,6 +82,19 @@ pub(super) struct Server {
     pub(super) tls: Tls,
 }
 
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, port, .. } = self;
+        if host.starts_with('/') {
+            write!(f, "{}:{port}", utf8_percent_encode(host, ENCODED))
+        } else if host.contains(':') {
+            write!(f, "[{host}]:{port}")
+        } else {
+            write!(f, "{host}:{port}")
+        }
+    }
+}
+
 impl DatabaseUrl {
     /// Reads a URL and the files that it names; problems are of `place`.
     ///
@@ -87,6 +113,7 @@ impl DatabaseUrl {
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
         let mut given = parameters(query, place, &mut problems);
+        let addresses = addresses(hosts, given.get("host").map(String::as_str));
         for (name, part) in [
             ("user", user),
             ("password", password),
@@ -120,13 +147,32 @@ impl DatabaseUrl {
             place,
             &mut problems,
         );
+        let direct = get("sslnegotiation") == Some("direct");
+        let requires_tls = direct || get("ssl").is_some();
+        let mode = get("sslmode");
+        if requires_tls && let Some(weak @ ("disable" | "allow" | "prefer")) = mode {
+            let parameter = if direct {
+                "sslnegotiation=direct"
+            } else {
+                "ssl=true"
+            };
+            problems.add(
+                place,
+                format!("{parameter} conflicts with sslmode={weak}"),
+                format!("remove {parameter}, or use sslmode=require, verify-ca or verify-full"),
+            );
+        }
         let mut ports = get("port").unwrap_or_default().split(',').cycle();
         let mut servers = Vec::new();
-        for one in get("host").unwrap_or_default().split(',') {
-            let server = host_and_port(one.trim(), ports.next().unwrap_or_default());
-            match server {
+        for (address, port) in addresses {
+            let default_port = ports.next().unwrap_or_default();
+            match host_and_port(address.trim(), port.unwrap_or(default_port)) {
                 Ok((host, port)) => {
-                    let tls = files.tls(ssl_mode(get("sslmode"), &host));
+                    let mode = match ssl_mode(mode, &host) {
+                        "prefer" if requires_tls => "require",
+                        mode => mode,
+                    };
+                    let tls = files.tls(mode, direct);
                     servers.push(Server { host, port, tls });
                 }
                 Err(message) => problems.add(place, message, SHAPE),
@@ -165,11 +211,7 @@ impl DatabaseUrl {
 
 impl fmt::Display for DatabaseUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |Server { host, port, .. }: &Server| match host.contains(':') {
-            true => format!("[{host}]:{port}"),
-            false => format!("{}:{port}", host.replace('/', "%2F")),
-        };
-        let servers: Vec<String> = self.servers.iter().map(shown).collect();
+        let servers: Vec<String> = self.servers.iter().map(Server::to_string).collect();
         let database = self.database.as_deref().unwrap_or_default();
         write!(f, "postgres://{}/{database}", servers.join(","))
     }
@@ -224,6 +266,32 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
         }
     }
     given
+}
+
+/// The decoded addresses, each with its port if that had to be split off before decoding.
+/// `parameter` is the decoded `host` parameter, which overrides the hosts in `authority`.
+fn addresses<'a>(authority: &'a str, parameter: Option<&str>) -> Vec<(String, Option<&'a str>)> {
+    let list = |hosts: &str, port: Option<&'a str>| -> Vec<_> {
+        let port = port.filter(|port| !port.is_empty());
+        hosts
+            .split(',')
+            .map(|host| (host.to_owned(), port))
+            .collect()
+    };
+    if let Some(hosts) = parameter {
+        // As in `postgres://user@:5433/db?host=/run/postgresql`.
+        return list(hosts, authority.strip_prefix(':'));
+    }
+    // A socket directory may contain colons. Only an unencoded one before digits starts the port.
+    let split = |entry: &'a str| match entry.trim().rsplit_once(':') {
+        Some((host, port))
+            if decoded(host).starts_with('/') && port.bytes().all(|b| b.is_ascii_digit()) =>
+        {
+            list(&decoded(host), Some(port))
+        }
+        _ => list(&decoded(entry), None),
+    };
+    authority.split(',').flat_map(split).collect()
 }
 
 fn host_and_port(text: &str, default_port: &str) -> Result<(String, u16), &'static str> {

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cluster::Cluster;
@@ -192,6 +193,110 @@ fn each_sslmode_verifies_what_it_promises() {
         let ssl = "SELECT bool_and(ssl) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename = 'mon'";
         assert_eq!(postgres.sql(ssl), "t");
         up.stop();
+    }
+}
+
+/// Starts a coordinator, waits until it is ready, and stops it.
+fn connects(url: &str, keys: &Path) {
+    let keys = keys.display().to_string();
+    Up::start(&Options::coordinator().args(&["--store", url, "--keys", &keys])).stop();
+}
+
+#[test]
+fn a_socket_directory_with_a_port_connects() {
+    let folder = tempfile::tempdir().unwrap();
+    let postgres = Postgres::start_with(|data| {
+        let rules = "local all app trust\nhost all app all trust\n";
+        fs::write(data.join("pg_hba.conf"), rules).unwrap();
+        String::new()
+    });
+    let directory = postgres
+        .sql("SHOW unix_socket_directories")
+        .replace('/', "%2F");
+    let url = format!("postgres://app@{directory}:{}/postgres", postgres.port());
+    connects(&url, &folder.path().join("keys"));
+}
+
+#[test]
+fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
+    let folder = tempfile::tempdir().unwrap();
+    let postgres = Postgres::start_with(|data| {
+        Authority::new().issue(data, |_| {});
+        fs::write(data.join("pg_hba.conf"), "hostnossl all app all trust\n").unwrap();
+        "ssl = on\nssl_cert_file = 'cert.pem'\nssl_key_file = 'key.pem'".to_owned()
+    });
+    let url = postgres.url();
+    for mode in ["allow", "prefer"] {
+        connects(
+            &format!("{url}?sslmode={mode}"),
+            &folder.path().join("keys"),
+        );
+    }
+    for (query, remedy) in [
+        ("sslmode=require", "sslmode=disable for hostnossl"),
+        ("ssl=true", "sslmode=disable for hostnossl"),
+        ("user=other", "allow the connection in pg_hba.conf"),
+        ("dbname=none", "CREATE DATABASE"),
+    ] {
+        refused(
+            folder.path(),
+            &["--store", &format!("{url}?{query}")],
+            1,
+            &[remedy],
+        );
+    }
+}
+
+#[test]
+fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = |name: &str| folder.path().join(name).display().to_string();
+    // Before OpenSSL 3.2, `x509 -req` creates X.509 version 1 certificates.
+    for arguments in [
+        "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem",
+        "req -newkey rsa:2048 -nodes -subj /CN=localhost -keyout key.pem -out server.csr",
+        "x509 -req -in server.csr -CA ca.pem -CAkey ca.key -set_serial 1 -out cert.pem",
+        "req -newkey rsa:2048 -nodes -subj /CN=mon -keyout mon.key -out mon.csr",
+        "x509 -req -in mon.csr -CA ca.pem -CAkey ca.key -set_serial 2 -out mon.pem",
+    ] {
+        let mut openssl = Command::new("openssl");
+        let output = openssl
+            .args(arguments.split(' '))
+            .current_dir(folder.path())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+    for version in ["TLSv1.2", "TLSv1.3"] {
+        let postgres = Postgres::start_with(|data| {
+            for name in ["ca.pem", "cert.pem", "key.pem"] {
+                fs::copy(file(name), data.join(name)).unwrap();
+            }
+            let rules = "host all app all trust\n\
+                         hostssl all mon all scram-sha-256 clientcert=verify-full\n";
+            fs::write(data.join("pg_hba.conf"), rules).unwrap();
+            format!(
+                "ssl = on\nssl_cert_file = 'cert.pem'\nssl_key_file = 'key.pem'\n\
+                 ssl_ca_file = 'ca.pem'\nssl_max_protocol_version = '{version}'"
+            )
+        });
+        postgres.sql("CREATE ROLE mon SUPERUSER LOGIN PASSWORD 'hunter2'");
+        let url = |key: &str| {
+            format!(
+                "postgres://mon:hunter2@127.0.0.1:{}/postgres?sslmode=require\
+                 &channel_binding=require&sslcert={}&sslkey={}",
+                postgres.port(),
+                file("mon.pem"),
+                file(key)
+            )
+        };
+        connects(&url("mon.key"), &folder.path().join("keys"));
+        refused(
+            folder.path(),
+            &["--store", &url("ca.key")],
+            2,
+            &["matching private key"],
+        );
     }
 }
 

@@ -8,6 +8,7 @@ use vigilmon_tests::target::Behaviour;
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
+use super::connecting::refused;
 use super::{Scene, add_job, curl, pinging, says};
 use crate::heartbeats::{pass, ping};
 use crate::scene::SOON;
@@ -67,6 +68,39 @@ fn agents_send_again_what_an_asynchronous_standby_lacks() {
     scene.site.behave(Behaviour::status(503));
     scene.end_outage(1);
     scene.no_result_is_missing(0);
+}
+
+#[test]
+fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
+    let primary = Postgres::start();
+    let mut replica = primary.start_standby();
+    let [first, second] = [&replica, &primary].map(|server| format!("127.0.0.1:{}", server.port()));
+    // Two addresses of the same server are not a conflict.
+    let alias = format!("localhost:{}", primary.port());
+    let url = format!("postgres://app@{first},{second},{alias}/postgres");
+    let mut cluster = Cluster::start(&url, 1);
+    replica.sql("SELECT pg_promote()");
+
+    let folder = tempfile::tempdir().unwrap();
+    let error = [
+        "more than one server accepts writes",
+        "stop the former primary",
+    ];
+    refused(folder.path(), &["--store", &url], 1, &error);
+
+    // The running coordinator reconnects to the server that it was using.
+    let backends = "FROM pg_stat_activity WHERE application_name = 'vigilmon'";
+    primary.sql(&format!(
+        "SELECT pg_terminate_backend(pid, 5000) {backends}"
+    ));
+    let terminated = primary.sql("SELECT now()");
+    wait::until_a_command_says("the lease is renewed", SOON, || {
+        let renewed = format!("until > timestamptz '{terminated}' + interval '8 s'");
+        primary.sql(&format!("SELECT {renewed} FROM vigilmon.leader")) == "t"
+    });
+
+    replica.stop();
+    cluster.add(|options| options);
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn urls_are_read_as_providers_write_them() {
         ("postgres://u:p@/app?host=a,b&port=1,2", "a:1,b:2/app"),
         (
             "postgres://u:p@/app?host=/cloudsql/a:b",
-            "[/cloudsql/a:b]:5432/app",
+            "%2Fcloudsql%2Fa%3Ab:5432/app",
         ),
         (
             "postgres://u:%70@%2Frun%2Fpostgresql/app",
@@ -35,6 +35,63 @@ fn urls_are_read_as_providers_write_them() {
         let url = parse(given).unwrap();
         assert_eq!(url.to_string(), format!("postgres://{read}"));
         assert_eq!(url.password.unwrap().expose(), "p", "{given}");
+    }
+}
+
+#[test]
+fn a_socket_directory_is_separated_from_its_port_and_displayed_as_a_valid_url() {
+    for (given, host, port) in [
+        ("%2Frun%2Fpostgresql:5433/db", "/run/postgresql", 5433),
+        ("%2frun:/db?port=7", "/run", 7),
+        ("%2Frun%3A5433/db", "/run:5433", 5432),
+        ("%2Fcloudsql%2Fa:b:c/db", "/cloudsql/a:b:c", 5432),
+        ("%2Fcloudsql%2Fa:b:c:7/db", "/cloudsql/a:b:c", 7),
+        ("%2Fa%20%25%3F%40:7,db:8/db", "/a %?@", 7),
+        ("/db?host=/run:1", "/run:1", 5432),
+        (":5433/db?host=/run", "/run", 5433),
+    ] {
+        let url = parse(&format!("postgres://u@{given}")).unwrap();
+        let displayed = parse(&url.to_string()).unwrap();
+        for server in [&url.servers[0], &displayed.servers[0]] {
+            assert_eq!((server.host.as_str(), server.port), (host, port), "{given}");
+        }
+    }
+    assert!(
+        parse("postgres://u@%2Frun:70000/db")
+            .unwrap_err()
+            .contains("port")
+    );
+}
+
+#[test]
+fn libpq_parameters_are_accepted_unless_they_cannot_be_honored() {
+    let with = |query: &str| parse(&format!("postgres://u@localhost/db?{query}"));
+    for query in [
+        "sslnegotiation=postgres&gssencmode=disable&client_encoding=UTF8",
+        "keepalives=1&keepalives_idle=30&keepalives_interval=5&keepalives_count=3",
+        "tcp_user_timeout=1000",
+    ] {
+        assert!(matches!(
+            with(query).unwrap().servers[0].tls.demand,
+            Demand::Prefer
+        ));
+    }
+    for query in ["ssl=true", "sslnegotiation=direct"] {
+        assert!(matches!(
+            with(query).unwrap().servers[0].tls.demand,
+            Demand::Require
+        ));
+    }
+    for (query, problem) in [
+        ("gssencmode=require", "`require`"),
+        ("client_encoding=latin1", "`latin1`"),
+        ("ssl=true&sslmode=disable", "ssl=true conflicts"),
+        (
+            "sslnegotiation=direct&sslmode=prefer",
+            "sslnegotiation=direct conflicts",
+        ),
+    ] {
+        assert!(with(query).unwrap_err().contains(problem), "{query}");
     }
 }
 
