@@ -46,5 +46,5 @@ pub(super) fn badge(
         right,
         width: left + right,
     };
-    Some(Document::new("image/svg+xml", badge.render().ok()?))
+    Some(Document::xml("image/svg+xml", &badge.render().ok()?))
 }

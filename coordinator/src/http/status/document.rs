@@ -43,6 +43,12 @@ impl Document {
         }
     }
 
+    /// An XML document. Characters that XML 1.0 forbids cannot be escaped, so they become U+FFFD.
+    pub(super) fn xml(kind: &'static str, text: &str) -> Self {
+        let is_forbidden = |c| !matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
+        Self::new(kind, text.replace(is_forbidden, "\u{fffd}"))
+    }
+
     pub(super) fn answer(&self, asked: &HeaderMap) -> Response {
         let known = asked.get_all(IF_NONE_MATCH).iter();
         let mut known = known
@@ -118,5 +124,13 @@ mod tests {
         }
         let answer = document.answer(&asked(IF_NONE_MATCH, "\"x\""));
         assert_eq!(answer.status(), StatusCode::OK);
+    }
+
+    #[test]
+    fn only_characters_that_xml_forbids_are_replaced() {
+        let allowed = "\t\n\r ä\u{d7ff}\u{e000}\u{fffd}\u{10000}\u{10ffff}";
+        assert_eq!(Document::xml("text/xml", allowed).text, allowed);
+        let forbidden = Document::xml("text/xml", "\0\u{b}\u{1f}\u{fffe}\u{ffff}");
+        assert_eq!(forbidden.text, "\u{fffd}".repeat(5));
     }
 }

@@ -60,7 +60,7 @@ pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document>
         items,
     };
     let kind = "application/atom+xml; charset=utf-8";
-    Some(Document::new(kind, feed.render().ok()?))
+    Some(Document::xml(kind, &feed.render().ok()?))
 }
 
 /// The same whatever the page is called and at whichever host: readers know by it what they have seen.

@@ -314,3 +314,23 @@ async fn a_live_stream_beyond_256_is_refused_until_one_ends() {
     drop((streams, pages));
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn feeds_and_badges_contain_only_valid_xml_characters() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import=Job\u{ffff}".to_owned()], "Acme\u{ffff}").await;
+    let (by, text) = (Actor::coordinator(), "Down\u{fffe}".to_owned());
+    let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
+    posted.await.unwrap();
+    for (path, expected) in [
+        ("feed.atom", "Acme\u{fffd}"),
+        ("feed.atom", "Down\u{fffd}"),
+        ("badge/Job%EF%BF%BF.svg", "Job\u{fffd}"),
+    ] {
+        let body = scene.get("x", &format!("/status/acme/{path}")).await.body;
+        assert!(body.contains(expected), "{body}");
+        assert!(!body.contains(['\u{fffe}', '\u{ffff}']), "{body}");
+    }
+    scene.stop().await;
+}
