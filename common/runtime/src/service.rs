@@ -4,7 +4,10 @@
 //! Alive is what answers: the part that does the work is asked before each sign of life, so that a
 //! process that only hangs is started again. Without a service manager all of this does nothing.
 
+use std::ffi::OsStr;
 use std::future::Future;
+use std::io;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
 use sd_notify::NotifyState;
@@ -61,9 +64,28 @@ where
 }
 
 fn tell(states: &[NotifyState<'_>]) {
-    if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(%error, "cannot notify the service manager");
+    if let Some(socket) = std::env::var_os("NOTIFY_SOCKET")
+        && let Err(error) = send(&socket, states)
+    {
+        tracing::warn!(%error, ?socket, "cannot notify the service manager");
     }
+}
+
+/// Replaces `sd_notify::notify`, which does not support abstract socket addresses.
+fn send(socket: &OsStr, states: &[NotifyState<'_>]) -> io::Result<()> {
+    let message: String = states.iter().map(|state| format!("{state}\n")).collect();
+    UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &socket_address(socket)?)?;
+    Ok(())
+}
+
+/// A leading `@` selects Linux's abstract namespace, as described in sd_notify(3).
+fn socket_address(socket: &OsStr) -> io::Result<SocketAddr> {
+    #[cfg(target_os = "linux")]
+    if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {
+        use std::os::linux::net::SocketAddrExt;
+        return SocketAddr::from_abstract_name(name);
+    }
+    SocketAddr::from_pathname(socket)
 }
 
 #[cfg(test)]
@@ -110,5 +132,26 @@ mod tests {
         stuck.store(false, Ordering::Relaxed);
         pass(20).await;
         assert!(signs.load(Ordering::Relaxed) > 6);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn an_abstract_socket_receives_notifications() {
+        use std::os::linux::net::SocketAddrExt;
+
+        let name = format!(
+            "vigilmon-test-{:032x}",
+            u128::from_le_bytes(crate::random::bytes())
+        );
+        let address = SocketAddr::from_abstract_name(&name).unwrap();
+        let manager = UnixDatagram::bind_addr(&address).unwrap();
+        manager.set_nonblocking(true).unwrap();
+
+        let states = [NotifyState::Reloading, NotifyState::MonotonicUsec(7)];
+        send(format!("@{name}").as_ref(), &states).unwrap();
+
+        let mut buffer = [0; 64];
+        let length = manager.recv(&mut buffer).unwrap();
+        assert_eq!(&buffer[..length], b"RELOADING=1\nMONOTONIC_USEC=7\n");
     }
 }
