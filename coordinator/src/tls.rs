@@ -33,6 +33,8 @@ pub const CA_FILE: &str = "ca.pem";
 pub(crate) const CA_KEY_FILE: &str = "ca.key";
 /// The file of the server's own certificate and its key.
 const SERVER_FILE: &str = "server.pem";
+/// Increment this when the server certificate's extensions change, so that stored ones are replaced.
+const SERVER_PROFILE: u32 = 2;
 
 /// The coordinator's authority cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -130,7 +132,10 @@ impl Authority {
         // What stands before the blocks of a PEM file is for people; here also for the next start.
         let authority = Sha256::digest(self.pem.as_bytes());
         let authority: String = authority.iter().map(|b| format!("{b:02x}")).collect();
-        let head = format!("Names: {}\nAuthority: {authority}\n", names.join(" "));
+        let head = format!(
+            "Names: {}\nAuthority: {authority}\nProfile: {SERVER_PROFILE}\n",
+            names.join(" ")
+        );
         if let Some(kept) = kept(&path, &head) {
             return Ok(kept);
         }
@@ -163,6 +168,8 @@ impl Authority {
             .push(DnType::CommonName, "vigilmon coordinator");
         leaf.extended_key_usages
             .push(rcgen::ExtendedKeyUsagePurpose::ServerAuth);
+        // RFC 5280 requires it, and strict verifiers reject a certificate without it.
+        leaf.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate()?;
         let issuer = Issuer::new(params(), &self.key);
         let cert = leaf.signed_by(&key, &issuer)?;
@@ -311,5 +318,37 @@ mod tests {
             error.contains("ca.key") && error.contains("backup"),
             "{error}"
         );
+    }
+
+    #[test]
+    fn the_server_certificate_passes_strict_verification() {
+        vigilmon_runtime::tls::install_provider();
+        let dir = tempfile::tempdir().unwrap();
+        let authority = Authority::open(dir.path()).unwrap();
+        let names = ["localhost".to_owned()];
+        authority.kept_certificate(dir.path(), &names).unwrap();
+        let verified = std::process::Command::new("openssl")
+            .args(["verify", "-x509_strict", "-purpose", "sslserver"])
+            .args(["-CAfile", CA_FILE, SERVER_FILE])
+            .current_dir(dir.path())
+            .output()
+            .unwrap();
+        assert!(verified.status.success(), "{verified:?}");
+    }
+
+    #[test]
+    fn a_server_certificate_from_an_earlier_version_is_replaced() {
+        vigilmon_runtime::tls::install_provider();
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join(SERVER_FILE);
+        let authority = Authority::open(dir.path()).unwrap();
+        let start = || {
+            let names = ["localhost".to_owned()];
+            authority.kept_certificate(dir.path(), &names).unwrap();
+            fs::read_to_string(&file).unwrap()
+        };
+        let earlier = start().replace(&format!("Profile: {SERVER_PROFILE}\n"), "");
+        fs::write(&file, &earlier).unwrap();
+        assert_ne!(start(), earlier);
     }
 }
