@@ -112,7 +112,11 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
     let mut problems = Problems::of(files.iter().map(source).collect());
     let mut wanted = messages::Messages::default();
     let (mut silent, mut names_watched) = (Vec::new(), false);
+    let size = tree::ExpandedSize::default();
     for (index, file) in files.iter().enumerate() {
+        if size.exceeds_limit() {
+            break;
+        }
         let text = match &file.text {
             Ok(text) => text,
             Err(wrong) => {
@@ -121,7 +125,7 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
             }
         };
         let (before, mut says) = (problems.len(), false);
-        for root in tree::parse(index, text, env, &mut problems) {
+        for root in tree::parse(index, text, env, &size, &mut problems) {
             check::document(&root, &mut problems);
             wanted.take(&root, &file.folder, &mut problems);
             says |= names(&root, &["regions", "channels", "routes", "status_pages"]);

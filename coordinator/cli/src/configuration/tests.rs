@@ -293,6 +293,52 @@ fn a_file_that_grows_by_aliases_is_refused() {
     assert!(said[0].contains("use fewer aliases"), "{said:?}");
 }
 
+#[track_caller]
+fn assert_too_large(read: &Read) {
+    let errors = read.problems.lines();
+    assert_eq!(errors.len(), 1);
+    assert!(errors[0].contains("more than 64 MiB"), "{errors:?}");
+}
+
+/// A document that repeats an anchored value.
+fn aliased(value: &str, times: usize) -> String {
+    format!("x-a: &a {value}\nx-b: [{}]\n", vec!["*a"; times].join(","))
+}
+
+#[test]
+fn aliases_of_long_strings_count_toward_the_size_limit() {
+    let long = "x".repeat(100_000);
+    for value in [
+        long.clone(),
+        format!("[{long}]"),
+        format!("{{key: {long}}}"),
+        format!("{{? {long} : value}}"),
+    ] {
+        right(&aliased(&value, 600));
+        assert_too_large(&texts(&[("a.yaml", &aliased(&value, 700))]));
+    }
+}
+
+#[test]
+fn the_size_limit_applies_to_all_documents_and_files_together() {
+    let text = aliased(&"x".repeat(100_000), 400);
+    assert_too_large(&texts(&[("a.yaml", &format!("{text}---\n{text}"))]));
+    assert_too_large(&texts(&[
+        ("a.yaml", &text),
+        ("b.yaml", &text),
+        ("c.yaml", &text),
+    ]));
+}
+
+#[test]
+fn variables_count_toward_the_size_limit() {
+    let repeated = format!("x-a: '{}'\n", "${LONG}".repeat(700));
+    for text in [repeated, aliased("'${LONG}'", 700)] {
+        let env = |_: &str| Some("x".repeat(100_000));
+        assert_too_large(&read_texts(vec![file("a.yaml", &text)], &env));
+    }
+}
+
 #[test]
 fn deep_nesting_is_refused() {
     for text in [

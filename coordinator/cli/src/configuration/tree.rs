@@ -4,6 +4,7 @@
 //! share what they repeat, and count as if they did not: a file that would grow beyond bounds is
 //! refused, however small it is. Variables are put into texts here, after parsing.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::rc::Rc;
 
@@ -16,6 +17,11 @@ use super::problems::Problems;
 const DEPTH_MAX: usize = 32;
 /// Most values of one document, those that aliases repeat included.
 const NODES_MAX: u64 = 2_000_000;
+/// Limit on the size of all files after expanding aliases and variables. It is four times the largest
+/// request, because keys and `NODE_BYTES` count here.
+const EXPANDED_BYTES_MAX: usize = 4 * vigilmon_proto::limits::CONFIGURATION_MAX;
+/// Counted for each value in addition to its text, because empty values use memory too.
+const NODE_BYTES: usize = 16;
 /// What stands for nothing where it has no quotes.
 const NULLS: [&str; 5] = ["", "~", "null", "Null", "NULL"];
 /// The key that takes in another map.
@@ -39,6 +45,30 @@ pub(super) struct Node {
     pub(super) value: Value,
     /// How many values it is, aliases followed.
     weight: u64,
+    /// Its size after expanding aliases and variables.
+    bytes: usize,
+}
+
+/// The expanded size of everything parsed so far, across all documents and files.
+#[derive(Default)]
+pub(super) struct ExpandedSize(Cell<usize>);
+
+impl ExpandedSize {
+    pub(super) fn exceeds_limit(&self) -> bool {
+        self.0.get() > EXPANDED_BYTES_MAX
+    }
+
+    fn add(&self, bytes: usize) -> Result<(), String> {
+        self.0.set(self.0.get().saturating_add(bytes));
+        if self.exceeds_limit() {
+            return Err(format!(
+                "the configuration expands to more than {} MiB; use fewer aliases and variables, \
+                 or shorter values",
+                EXPANDED_BYTES_MAX / 1024 / 1024
+            ));
+        }
+        Ok(())
+    }
 }
 
 /// A value.
@@ -91,11 +121,13 @@ pub(super) fn parse(
     file: usize,
     text: &str,
     env: &dyn Fn(&str) -> Option<String>,
+    size: &ExpandedSize,
     problems: &mut Problems,
 ) -> Vec<Rc<Node>> {
     let mut builder = Builder {
         file,
         env,
+        size,
         problems,
         open: Vec::new(),
         anchors: HashMap::new(),
@@ -144,6 +176,7 @@ enum Open {
 struct Builder<'a> {
     file: usize,
     env: &'a dyn Fn(&str) -> Option<String>,
+    size: &'a ExpandedSize,
     problems: &'a mut Problems,
     open: Vec<Open>,
     anchors: HashMap<usize, Rc<Node>>,
@@ -176,6 +209,7 @@ impl Builder<'_> {
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
                 let node = node.ok_or("an alias cannot refer to a node that contains it")?;
+                self.size.add(node.bytes)?;
                 let weight = node.weight;
                 self.attach(node, weight)?;
             }
@@ -203,6 +237,7 @@ impl Builder<'_> {
         anchor: usize,
         place: Place,
     ) -> Result<(), String> {
+        self.size.add(text.len())?;
         if let Some(Open::Map { key, .. }) = self.open.last_mut()
             && key.is_none()
         {
@@ -210,7 +245,12 @@ impl Builder<'_> {
             return Ok(());
         }
         let is_null = style == ScalarStyle::Plain && NULLS.contains(&text);
-        let value = match expand(text, self.env) {
+        // Counted during expansion, because a single string can repeat a variable many times.
+        let env = |name: &str| (self.env)(name).filter(|value| self.size.add(value.len()).is_ok());
+        let expanded = expand(text, &env);
+        // Report the limit, not an unset variable, if that is what stopped the expansion.
+        self.size.add(0)?;
+        let value = match expanded {
             _ if is_null => Value::Null,
             Ok(Some(text)) => Value::Scalar {
                 text,
@@ -276,10 +316,21 @@ impl Builder<'_> {
         value: Value,
         weight: u64,
     ) -> Result<(), String> {
+        self.size.add(NODE_BYTES)?;
+        let content = match &value {
+            Value::Null => 0,
+            Value::Scalar { text, .. } => text.len(),
+            Value::List(items) => items.iter().map(|item| item.bytes).sum(),
+            Value::Map(entries) => entries
+                .iter()
+                .map(|entry| entry.key.len() + entry.value.bytes)
+                .sum(),
+        };
         let node = Rc::new(Node {
             place,
             value,
             weight,
+            bytes: NODE_BYTES + content,
         });
         if anchor > 0 {
             self.anchors.insert(anchor, Rc::clone(&node));
