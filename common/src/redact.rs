@@ -7,6 +7,11 @@ use std::fmt;
 
 use url::Url;
 
+mod echo;
+mod unescape;
+
+pub use echo::SentSecrets;
+
 /// A text that is never printed: passwords, tokens, header values that are credentials.
 #[derive(Clone, Default, Eq, Hash, PartialEq)]
 pub struct Secret(String);

@@ -56,6 +56,11 @@ impl Cookies {
         }
     }
 
+    /// The name and value of each cookie.
+    pub(super) fn pairs(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        self.0.iter().map(|cookie| (&*cookie.name, &*cookie.value))
+    }
+
     /// The value of the `Cookie` header for `url`: `own`, which the monitor sends, and what was
     /// set beside it. Of a name that the monitor sends its own value stays.
     pub(super) fn header(&self, url: &Url, own: Option<&[u8]>) -> Option<Vec<u8>> {

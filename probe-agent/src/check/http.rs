@@ -10,7 +10,7 @@ use vigilmon_common::assertion::{self, Answer, Needed, Verdict};
 use vigilmon_common::monitor::{HttpSpec, OwnCertificates};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::plural::counted;
-use vigilmon_common::redact;
+use vigilmon_common::redact::{self, SentSecrets};
 use vigilmon_common::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
@@ -31,14 +31,35 @@ pub(super) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration)
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
+    let mut cookies = Cookies::default();
     let spec = &*text::composed_spec(spec);
     // On the heap, since this future is large and the runner holds many.
-    let walk = Box::pin(walk(checker, spec, deadline, &mut trace));
+    let walk = Box::pin(walk(checker, spec, deadline, &mut cookies, &mut trace));
     let ran = pause::until(deadline, checker.bounds.late, walk).await;
     let took = watch.elapsed();
-    match trace.conclude(ran, timeout) {
+    let mut checked = match trace.conclude(ran, timeout) {
         Ok(page) => judged(spec, page, took, &trace).await,
         Err(checked) => *checked,
+    };
+    mask_secrets(spec, &cookies, &mut checked);
+    checked
+}
+
+/// Results are stored unencrypted and shown to viewers, so they must not contain echoed secrets.
+fn mask_secrets(spec: &HttpSpec, cookies: &Cookies, checked: &mut Checked) {
+    if checked.outcome == Outcome::Up && checked.observation.is_none() {
+        return;
+    }
+    let mut secrets = SentSecrets::of(spec);
+    for (name, value) in cookies.pairs() {
+        secrets.add_parameter(
+            &String::from_utf8_lossy(name),
+            &String::from_utf8_lossy(value),
+        );
+    }
+    secrets.mask_outcome(&mut checked.outcome);
+    if let Some(observation) = &mut checked.observation {
+        secrets.mask_observation(observation);
     }
 }
 
@@ -47,12 +68,12 @@ async fn walk(
     checker: &Checker,
     spec: &HttpSpec,
     deadline: Instant,
+    cookies: &mut Cookies,
     trace: &mut Trace,
 ) -> Result<Page, Failure> {
     let mut hop = Hop::first(spec);
-    let mut cookies = Cookies::default();
     loop {
-        let page = match ask(checker, spec, &hop, &cookies, deadline, trace).await {
+        let page = match ask(checker, spec, &hop, cookies, deadline, trace).await {
             // Once: from now on nothing else is offered.
             Err(Broken::WantsHttp1) if !trace.http1_only => {
                 trace.http1_only = true;

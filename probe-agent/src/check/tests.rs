@@ -9,6 +9,7 @@ mod grpc;
 mod hops;
 mod own_certificates;
 mod plain;
+mod secrets;
 mod secure;
 mod secure_ends;
 pub(super) mod support;
