@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod decide;
 pub mod difference;
 pub mod duration;
+pub mod exposition;
 pub mod fleet;
 pub mod heartbeat;
 pub mod id;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::http::header::CONTENT_TYPE;
+use axum::http::header::{ACCEPT, CONTENT_TYPE, VARY};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Json, Router};
@@ -17,6 +17,7 @@ use http_body_util::Empty;
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
+use vigilmon_common::exposition::Format;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use crate::Agent;
@@ -68,9 +69,11 @@ async fn ready(State(seen): State<Seen>) -> impl IntoResponse {
     (StatusCode::SERVICE_UNAVAILABLE, Json(body))
 }
 
-async fn metrics(State(seen): State<Seen>) -> impl IntoResponse {
-    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(CONTENT_TYPE, kind)], seen.metrics.render())
+async fn metrics(State(seen): State<Seen>, request: HeaderMap) -> impl IntoResponse {
+    let accept = request.get_all(ACCEPT).iter();
+    let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
+    let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
+    (headers, format.convert(seen.metrics.render()))
 }
 
 /// Asks the agent whose listener this is whether it lives.
@@ -110,4 +113,36 @@ fn from_here(listen: SocketAddr) -> SocketAddr {
         ip => ip,
     };
     SocketAddr::new(ip, listen.port())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_accept_header_selects_the_metrics_format() {
+        let seen = Seen {
+            status: watch::channel(Status::default()).1,
+            metrics: Arc::new(Metrics::new("eu-west")),
+        };
+        for (accept, format, line) in [
+            (
+                "*/*",
+                Format::Prometheus,
+                "# TYPE vigilmon_build_info gauge\n",
+            ),
+            (
+                "application/openmetrics-text",
+                Format::OpenMetrics,
+                "# EOF\n",
+            ),
+        ] {
+            let request = HeaderMap::from_iter([(ACCEPT, accept.parse().unwrap())]);
+            let response = metrics(State(seen.clone()), request).await.into_response();
+            assert_eq!(response.headers()[CONTENT_TYPE], format.content_type());
+            let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+            let body = String::from_utf8(body.unwrap().into()).unwrap();
+            assert!(body.contains(line), "{body}");
+        }
+    }
 }

@@ -155,7 +155,10 @@ impl Election {
     async fn stand_by(&mut self) -> anyhow::Result<Arc<Lease>> {
         let mut announce_at = Duration::ZERO;
         loop {
-            match self.look(&mut announce_at).await {
+            let looked = self.look(&mut announce_at).await;
+            let failure = looked.as_ref().err().map(ToString::to_string);
+            self.process.dispatcher.set_database_error(failure);
+            match looked {
                 Ok(Some(lease)) => return Ok(lease),
                 Ok(None) => {}
                 Err(error) => {

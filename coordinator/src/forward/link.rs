@@ -241,7 +241,10 @@ impl Link {
 
     async fn probe(&self, connection: &Connection) -> anyhow::Result<()> {
         let leads = self.peers.leads(connection, &self.leader).await?;
-        anyhow::ensure!(leads, "it is starting or stopping");
+        anyhow::ensure!(
+            leads,
+            "it has lost its database connection, or is starting or stopping"
+        );
         Ok(())
     }
 }

@@ -30,6 +30,7 @@ use crate::http::{
 use crate::metrics::HttpMetrics;
 
 mod envelope;
+mod health;
 mod link;
 
 use envelope::Kind;
@@ -70,6 +71,8 @@ struct Inner {
     role: watch::Sender<Role>,
     /// Known once the database was reached.
     identity: OnceLock<Identity>,
+    /// Why the latest attempt to read the lease failed, if it did.
+    database_error: watch::Sender<Option<String>>,
     hosts: Arc<Hosts>,
     base: BasePath,
     counters: Arc<HttpMetrics>,
@@ -87,6 +90,7 @@ impl Dispatcher {
         Self(Arc::new(Inner {
             role: watch::Sender::new(Role::Waiting { why, since: now }),
             identity: OnceLock::new(),
+            database_error: watch::Sender::new(None),
             hosts,
             base,
             counters,
@@ -125,6 +129,11 @@ impl Dispatcher {
         true
     }
 
+    /// Records or clears a database failure. It does not affect readiness while a leader responds.
+    pub(crate) fn set_database_error(&self, error: Option<String>) {
+        self.0.database_error.send_replace(error);
+    }
+
     pub(crate) fn set_identity(&self, identity: Identity) {
         let _ = self.0.identity.set(identity);
     }
@@ -139,6 +148,9 @@ impl Dispatcher {
                 .into_response(),
             (Ok(Some(Kind::Probe)), role) => {
                 envelope::probe_answer(self.0.identity.get(), matches!(role, Role::Leader(_)))
+            }
+            (Ok(None), _) if health::matches(&request) => {
+                health::respond(self.0.role.subscribe(), request).await
             }
             (Ok(kind), Role::Leader(services)) => {
                 services.answer(request, kind.unwrap_or(Kind::Grpc)).await
@@ -165,7 +177,9 @@ impl Dispatcher {
                 .oneshot(request)
                 .await
                 .into_response(),
-            (_, "/metrics") => crate::http::metrics_page(self.0.counters.render_standby()),
+            (_, "/metrics") => {
+                crate::http::metrics_page(request.headers(), self.0.counters.render_standby())
+            }
             (_, path) => self
                 .health(path)
                 .unwrap_or_else(|| StatusCode::NOT_FOUND.into_response()),
@@ -176,6 +190,8 @@ impl Dispatcher {
         let missing = match (path, self.role()) {
             ("/health/live", _) => return Some(alive().into_response()),
             ("/health/ready", Role::Waiting { why, since }) => {
+                // Without the database there can be no leader, so any other reason is only a symptom.
+                let why = self.0.database_error.borrow().clone().unwrap_or(why);
                 vec![format!("since {}: {why}", since.to_rfc3339())]
             }
             ("/health/ready", _) => Vec::new(),
@@ -292,3 +308,6 @@ impl Services {
 fn is_name(host: &str) -> bool {
     !host.starts_with('[') && host.contains(char::is_alphabetic)
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use axum::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, VARY};
 use axum::http::{HeaderMap, HeaderName, StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use tokio_util::sync::CancellationToken;
 use url::Url;
+use vigilmon_common::exposition::Format;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::public_url::BasePath;
 
@@ -228,24 +229,30 @@ pub(crate) fn readiness_page(missing: &[String]) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, axum::Json(body)).into_response()
 }
 
-pub(crate) fn metrics_page(text: String) -> Response {
-    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(CONTENT_TYPE, kind)], text).into_response()
+/// Responds with the metrics in the format that the request headers select.
+pub(crate) fn metrics_page(request: &HeaderMap, open_metrics: String) -> Response {
+    let accept = request.get_all(ACCEPT).iter();
+    let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
+    let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
+    (headers, format.convert(open_metrics)).into_response()
 }
 
 async fn metrics(State(site): State<Site>, headers: HeaderMap) -> Response {
     let token = headers.get(AUTHORIZATION).and_then(|h| h.to_str().ok());
-    let token = token.and_then(|h| h.strip_prefix("Bearer "));
-    if token.and_then(|t| site.engine.api_token(t)).is_none() {
+    let token = token
+        .and_then(|header| header.split_once(' '))
+        .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+        .and_then(|(_, token)| site.engine.api_token(token.trim()));
+    if token.is_none() {
         let text = "metrics require an API token: send `Authorization: Bearer vtk_…`\n";
         return (StatusCode::UNAUTHORIZED, text).into_response();
     }
-    metrics_text(State(site)).await
+    metrics_text(State(site), headers).await
 }
 
-async fn metrics_text(State(site): State<Site>) -> Response {
+async fn metrics_text(State(site): State<Site>, headers: HeaderMap) -> Response {
     match site.engine.render_metrics().await {
-        Ok(text) => metrics_page(text),
+        Ok(text) => metrics_page(&headers, text),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
     }
 }

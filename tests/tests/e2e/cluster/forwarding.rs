@@ -4,6 +4,7 @@ use serde_json::Value;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::crowd::Crowd;
 use vigilmon_tests::database::Database;
+use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::{ports, wait};
 
 use super::{add_job, curl, says};
@@ -180,4 +181,87 @@ fn a_version_that_does_not_know_the_format_never_leads() {
         curl(&[&ready]).contains("upgrade this coordinator")
     });
     assert_eq!(cluster.leads(1), Some(false));
+}
+
+/// Calls a gRPC method with an empty message. Returns the response headers, body and trailers.
+fn call(cluster: &Cluster, node: usize, method: &str, header: &str) -> String {
+    let node = &cluster.nodes[node];
+    let message = node.folder().join("empty-message");
+    std::fs::write(&message, [0; 5]).unwrap();
+    curl(&[
+        "-i",
+        "--cacert",
+        &cluster.keys().join("ca.pem").display().to_string(),
+        "-H",
+        "content-type: application/grpc",
+        "-H",
+        header,
+        "--data-binary",
+        &format!("@{}", message.display()),
+        &format!("https://{}/{method}", node.grpc()),
+    ])
+}
+
+#[test]
+fn metrics_follow_the_accept_header_and_the_bearer_scheme_is_case_insensitive() {
+    let database = Database::create();
+    let cluster = Cluster::start(&database.url(), 2);
+    for (index, scheme) in ["bearer", "BEARER"].into_iter().enumerate() {
+        let node = &cluster.nodes[index];
+        let token = node.context()["token"].as_str().unwrap().to_owned();
+        let authorization = format!("authorization: {scheme} {token}");
+        let scrape = |accept| {
+            curl(&[
+                "-i",
+                "-H",
+                &authorization,
+                "-H",
+                accept,
+                &node.url("/metrics"),
+            ])
+        };
+        says(
+            &scrape("accept: */*"),
+            &[
+                "text/plain; version=0.0.4",
+                "# TYPE vigilmon_http_full_total counter",
+            ],
+        );
+        says(
+            &scrape("accept: application/openmetrics-text"),
+            &["application/openmetrics-text; version=1.0.0", "# EOF"],
+        );
+        let method = "vigilmon.v1.MonitorService/ListMonitors";
+        says(
+            &call(&cluster, index, method, &authorization),
+            &["grpc-status: 0"],
+        );
+    }
+}
+
+#[test]
+fn grpc_health_is_not_serving_while_the_database_is_down() {
+    // The encoded `status` field of a `HealthCheckResponse`.
+    const SERVING: &str = "\x08\x01";
+    const NOT_SERVING: &str = "\x08\x02";
+    let mut postgres = Postgres::start();
+    let cluster = Cluster::start(&postgres.url(), 2);
+    let check = |node| {
+        call(
+            &cluster,
+            node,
+            "grpc.health.v1.Health/Check",
+            "te: trailers",
+        )
+    };
+    for node in 0..2 {
+        says(&check(node), &[SERVING]);
+    }
+    postgres.stop();
+    for node in 0..2 {
+        wait::until_a_command_says("the database error is reported", SOON, || {
+            curl(&[&cluster.nodes[node].url("/health/ready")]).contains("database is not available")
+        });
+        says(&check(node), &[NOT_SERVING]);
+    }
 }
