@@ -1,23 +1,38 @@
 //! Accepts connections up to a limit. While it is reached, pings may wait in connections that
 //! nobody reads: the owner of heartbeats is told so, and alarms nobody of them.
+//!
+//! With eviction enabled, a full listener closes idle connections to make room for new ones.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use prometheus_client::metrics::counter::Counter;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::sleep;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::{sleep, timeout};
+use tokio_rustls::server::TlsStream;
 
 use crate::engine::IntakeStatus;
+
+mod usage;
+
+use usage::IdleConnections;
+
+pub(crate) use usage::{Evictable, Slot, Usage};
 
 /// Connections that the system may hold until they are accepted: jobs of a whole site ping at the
 /// full minute. The system may have a lower bound of its own (`net.core.somaxconn`).
 pub(crate) const BACKLOG: u32 = 4096;
 /// Out of descriptors, most likely: the next connection may find some after this.
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
+/// How long a connection must be idle before it can be evicted. This leaves a distant client time
+/// for a TLS handshake and its first request.
+const EVICT_AFTER: Duration = Duration::from_secs(1);
+/// How often a full listener looks for a connection to evict.
+const EVICT_RETRY: Duration = Duration::from_millis(50);
 
 /// Where connections come from.
 pub trait Listener: Send + 'static {
@@ -26,6 +41,11 @@ pub trait Listener: Send + 'static {
 
     /// The next one, and who is at its other end.
     fn accept(&mut self) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
+
+    /// Where to report a connection's requests, if this listener has a connection limit of its own.
+    fn usage(_stream: &Self::Stream) -> Option<Usage> {
+        None
+    }
 }
 
 impl Listener for TcpListener {
@@ -36,12 +56,21 @@ impl Listener for TcpListener {
     }
 }
 
+/// A TLS listener whose connections count against its limit from accept to close. The
+/// accept loop that feeds it is in `tls::accept`.
+pub(crate) struct LimitedListener {
+    pub(crate) connections: mpsc::Receiver<io::Result<Evictable<TlsStream<TcpStream>>>>,
+}
+
 /// How many connections there may be at once.
 pub(crate) struct ConnectionLimit {
     places: Places,
     intake: IntakeStatus,
     /// Whether none could be accepted just now.
     is_failing: bool,
+    idle: Arc<IdleConnections>,
+    /// Counts evicted connections. `None` disables eviction.
+    evictions: Option<Counter>,
 }
 
 /// Places of connections; cheap to clone.
@@ -68,7 +97,16 @@ impl ConnectionLimit {
             },
             intake,
             is_failing: false,
+            idle: Arc::default(),
+            evictions: None,
         }
+    }
+
+    /// Evicts idle connections whenever the limit is reached, and counts them.
+    #[must_use]
+    pub(crate) fn evicting(mut self, evictions: Counter) -> Self {
+        self.evictions = Some(evictions);
+        self
     }
 
     pub(crate) fn is_reached(&self) -> bool {
@@ -80,20 +118,19 @@ impl ConnectionLimit {
         &self.places
     }
 
-    /// The next connection; it counts until the permit is dropped.
+    /// The next connection; it counts until the slot is dropped.
     pub(crate) async fn accept<L: Listener>(
         &mut self,
         listener: &mut L,
-    ) -> (L::Stream, SocketAddr, OwnedSemaphorePermit) {
+    ) -> (L::Stream, SocketAddr, Slot) {
         let reached = self.is_reached().then(|| self.intake.limit_reached());
-        let permit = Arc::clone(&self.places.free).acquire_owned().await;
-        let permit = permit.expect("the semaphore is never closed");
+        let permit = self.acquire().await;
         drop(reached);
         loop {
             match listener.accept().await {
                 Ok((stream, peer)) => {
                     self.is_failing = false;
-                    return (stream, peer, permit);
+                    return (stream, peer, Slot::new(permit, Arc::clone(&self.idle)));
                 }
                 Err(error) if is_of_one_connection(&error) => {}
                 Err(error) => {
@@ -106,6 +143,22 @@ impl ConnectionLimit {
                 }
             }
         }
+    }
+
+    async fn acquire(&self) -> OwnedSemaphorePermit {
+        let free = || Arc::clone(&self.places.free).acquire_owned();
+        let permit = match &self.evictions {
+            None => free().await,
+            Some(evictions) => loop {
+                if self.is_reached() && self.idle.evict(EVICT_AFTER) {
+                    evictions.inc();
+                }
+                if let Ok(permit) = timeout(EVICT_RETRY, free()).await {
+                    break permit;
+                }
+            },
+        };
+        permit.expect("the semaphore is never closed")
     }
 }
 

@@ -8,6 +8,34 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// More than this many is never asked for.
 const DESCRIPTORS_MAX: u64 = 65_536;
 
+/// Descriptors set aside before any listener gets a share.
+const RESERVED: u64 = 64;
+
+/// The connection limit of each of the coordinator's listeners. Together they always leave
+/// descriptors for the stores and for outgoing notifications.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct ConnectionBudget {
+    /// Pings, pages and health checks.
+    pub http: usize,
+    /// Agents, API clients and other coordinators.
+    pub grpc: usize,
+    /// The separate metrics listener.
+    pub metrics: usize,
+}
+
+impl ConnectionBudget {
+    /// Divides a process's file descriptor limit among the listeners.
+    #[must_use]
+    pub fn of(descriptors: u64) -> Self {
+        let shared = usize::try_from(descriptors.saturating_sub(RESERVED)).unwrap_or(usize::MAX);
+        Self {
+            http: (shared / 2).clamp(4, 4096),
+            grpc: (shared / 4).clamp(4, 16_384),
+            metrics: (shared / 32).clamp(4, 256),
+        }
+    }
+}
+
 /// Raises the soft limit towards the hard one, and says how many there may be now.
 #[must_use]
 pub fn raise() -> u64 {
@@ -33,6 +61,16 @@ pub fn raise() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn listeners_leave_descriptors_for_stores_and_notifications() {
+        for descriptors in [128, 256, 1024, 8192, 65_536, 1 << 20] {
+            let budget = ConnectionBudget::of(descriptors);
+            let used = (budget.http + budget.grpc + budget.metrics) as u64;
+            let left = descriptors - used;
+            assert!(left >= RESERVED.max(descriptors / 5), "{budget:?}");
+        }
+    }
 
     #[test]
     fn the_limit_is_what_is_said() {

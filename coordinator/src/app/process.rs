@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
+use futures_util::TryStreamExt;
+use prometheus_client::metrics::counter::Counter;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_stream::wrappers::ReceiverStream;
@@ -13,7 +15,7 @@ use url::Url;
 use vigilmon_common::cluster::{Identity, Member};
 use vigilmon_common::public_url::{self, BasePath};
 use vigilmon_runtime::clock::SharedClock;
-use vigilmon_runtime::descriptors;
+use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::listeners::{Listeners, listen};
@@ -23,12 +25,12 @@ use crate::engine::IntakeStatus;
 use crate::forward::{Dispatcher, Proof};
 use crate::http::{self, Hosts, HttpServer, Readiness};
 use crate::keys::Keys;
-use crate::listener::Listener;
+use crate::listener::{ConnectionLimit, LimitedListener, Listener};
 use crate::metrics::HttpMetrics;
 use crate::options::Options;
 use crate::smtp::Smtp;
 use crate::store::{self, DataDir};
-use crate::tls::{self, Secure, ServerTls};
+use crate::tls::{self, ServerTls};
 use crate::{context, grpc};
 
 /// Where the demonstration's site is served, if the port is free.
@@ -155,13 +157,21 @@ impl Process {
         metrics: Option<TcpListener>,
     ) -> anyhow::Result<()> {
         let descriptors = descriptors::raise();
+        let budget = ConnectionBudget::of(descriptors);
+        let evictions = &self.counters.evicted;
         if let Some(listener) = metrics {
             let dispatcher = self.dispatcher.clone();
             let router = Router::new().fallback(move |request| dispatcher.metrics(request));
-            self.spawn_http(listener, HttpServer::new(router, None, descriptors));
+            let server = HttpServer {
+                places: budget.metrics,
+                evictions: Some(evictions.clone()),
+                ..HttpServer::new(router, None, descriptors)
+            };
+            self.spawn_http(listener, server);
         }
         let handler = Arc::new(self.dispatcher.clone());
-        let server = HttpServer {
+        let mut server = HttpServer {
+            places: budget.http,
             base: BasePath::of(&self.public_url),
             intake: self.intake.clone(),
             counters: Arc::clone(&self.counters),
@@ -169,17 +179,18 @@ impl Process {
         };
         match &self.http_tls {
             Some(shown) => {
-                let (intake, stop) = (self.intake.clone(), self.servers.stop_token());
-                let connections = tls::accept(pages, shown.https()?, intake, &self.servers, stop);
-                self.spawn_http(
-                    Secure {
-                        address: self.http,
-                        connections,
-                    },
-                    server,
-                );
+                // The TLS listener evicts, because it also sees unfinished handshakes. The HTTP
+                // server still counts how often the limit is reached.
+                let limit = ConnectionLimit::new(budget.http, self.intake.clone())
+                    .evicting(evictions.clone());
+                let (config, full) = (shown.https()?, Counter::default());
+                let listener = LimitedListener::spawn(pages, config, limit, full, &self.servers);
+                self.spawn_http(listener, server);
             }
-            None => self.spawn_http(pages, server),
+            None => {
+                server.evictions = Some(evictions.clone());
+                self.spawn_http(pages, server);
+            }
         }
         Ok(())
     }
@@ -199,20 +210,18 @@ impl Process {
             .get_or_init(|| ServerTls::new(Some(own), self.options.grpc_certificate.clone()));
         let stop = self.servers.stop_token();
         // Forwarded pings come over connections that stand: none waits for a handshake here.
-        let connections = tls::accept(
-            listener,
-            shown.grpc()?,
-            IntakeStatus::default(),
-            &self.servers,
-            stop.clone(),
-        );
+        let budget = ConnectionBudget::of(descriptors::raise());
+        let limit = ConnectionLimit::new(budget.grpc, IntakeStatus::default())
+            .evicting(self.counters.grpc_evicted.clone());
+        let full = self.counters.grpc_full.clone();
+        let listener = LimitedListener::spawn(listener, shown.grpc()?, limit, full, &self.servers);
+        let unused = self.counters.grpc_unused.clone();
+        let connections = ReceiverStream::new(listener.connections).map_ok(move |stream| {
+            stream.with_first_request_deadline(grpc::FIRST_CALL_TIMEOUT, unused.clone())
+        });
         let (dispatcher, proof) = (self.dispatcher.clone(), Proof::of(&keys.secret));
         let answer = move |request| dispatcher.clone().grpc(request, proof.clone());
-        let serve = grpc::serve_with(
-            answer,
-            ReceiverStream::new(connections),
-            stop.cancelled_owned(),
-        );
+        let serve = grpc::serve_with(answer, connections, stop.cancelled_owned());
         self.servers.spawn("gRPC server", Policy::Critical, serve);
         Ok(())
     }

@@ -48,6 +48,7 @@ use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 use crate::channels::Checker;
 use crate::demo::DemoSite;
 use crate::engine::Handle;
+use crate::listener::Usage;
 use crate::secret::SecretKey;
 use crate::web_sessions::WebSessions;
 
@@ -79,6 +80,8 @@ mod uptime;
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
 /// How long the answer to such a test may take.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a new connection may stay open without a call.
+pub(crate) const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Calls at once on one connection.
 const STREAMS_MAX: u32 = 256;
 /// Largest header section of a call, in bytes: what the HTTP server takes may be forwarded here.
@@ -151,8 +154,18 @@ where
     F: Future<Output = Response> + Send + 'static,
     IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
-    let service = tower::service_fn(move |request: Request<tonic::body::Body>| {
-        answer(request.map(Body::new)).map(Ok::<_, Infallible>)
+    let service = tower::service_fn(move |mut request: Request<tonic::body::Body>| {
+        let usage = request.extensions_mut().remove::<Usage>();
+        // A health watch needs no token and never ends, so it must not prevent eviction.
+        let is_health = request.uri().path().starts_with("/grpc.health.v1.Health/");
+        let in_flight = usage.map(|usage| usage.begin_request());
+        let in_flight = in_flight.filter(|_| !is_health);
+        answer(request.map(Body::new)).map(move |response| {
+            Ok::<_, Infallible>(match in_flight {
+                Some(in_flight) => response.map(|body| in_flight.attach(body)),
+                None => response,
+            })
+        })
     });
     Server::builder()
         .http2_keepalive_interval(Some(KEEPALIVE_EVERY))

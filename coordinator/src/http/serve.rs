@@ -15,6 +15,7 @@ use http::{HeaderValue, Request, Response, Version};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
+use prometheus_client::metrics::counter::Counter;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -25,7 +26,7 @@ use vigilmon_common::public_url::BasePath;
 use super::ping::Pings;
 use super::routes::{Client, GivesWay, Handler, Routes};
 use crate::engine::IntakeStatus;
-use crate::listener::{ConnectionLimit, Listener, Places};
+use crate::listener::{ConnectionLimit, Evictable, Listener, Places, Usage};
 use crate::metrics::HttpMetrics;
 
 mod activity;
@@ -74,6 +75,8 @@ pub struct HttpServer {
     pub base: BasePath,
     pub(crate) intake: IntakeStatus,
     pub(crate) counters: Arc<HttpMetrics>,
+    /// If set, idle connections are evicted at the connection limit, and counted here.
+    pub(crate) evictions: Option<Counter>,
 }
 
 impl HttpServer {
@@ -108,6 +111,7 @@ impl HttpServer {
             base: BasePath::default(),
             intake: IntakeStatus::default(),
             counters: Arc::default(),
+            evictions: None,
         }
     }
 }
@@ -126,6 +130,9 @@ where
 {
     let builder = Arc::new(builder());
     let mut limit = ConnectionLimit::new(server.places, server.intake.clone());
+    if let Some(evictions) = server.evictions.clone() {
+        limit = limit.evicting(evictions);
+    }
     let mut connections = JoinSet::new();
     let mut was_full = false;
     loop {
@@ -139,10 +146,11 @@ where
         }
         was_full = is_full;
         let next = limit.accept(&mut listener);
-        let Some((stream, peer, permit)) = stop.run_until_cancelled(next).await else {
+        let Some((stream, peer, slot)) = stop.run_until_cancelled(next).await else {
             break;
         };
         let connection = Connection {
+            usage: L::usage(&stream).unwrap_or_else(|| slot.usage()),
             handler: Arc::clone(&server.handler),
             places: limit.places().clone(),
             leave: Arc::default(),
@@ -153,6 +161,7 @@ where
             counters: Arc::clone(&server.counters),
         };
         let counters = Arc::clone(&server.counters);
+        let stream = Evictable::new(stream, slot);
         let attended = attend(Arc::clone(&builder), stream, connection, stop.clone());
         connections.spawn(async move {
             counters.connections.inc();
@@ -163,7 +172,6 @@ where
                 tracing::debug!(%peer, error, "connection closed with an error");
             }
             counters.connections.dec();
-            drop(permit);
         });
         while connections.try_join_next().is_some() {}
     }
@@ -216,6 +224,7 @@ fn is_late(error: &(dyn Error + Send + Sync + 'static)) -> bool {
 struct Connection {
     handler: Arc<dyn Handler>,
     places: Places,
+    usage: Usage,
     /// Whether the connection is to end after what is under way.
     leave: Arc<Notify>,
     base: BasePath,
@@ -232,6 +241,7 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
         self.activity.step();
+        let in_flight = self.usage.begin_request();
         let (activity, version) = (self.activity.clone(), request.version());
         let is_ping = Pings::take(self.base.inside(request.uri().path()));
         let request = request.map(|body| match is_ping {
@@ -254,7 +264,7 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
                 }
                 None => {}
             }
-            Ok(answer.map(|body| TrackedBody::new(body, activity)))
+            Ok(answer.map(|body| TrackedBody::new(in_flight.attach(body), activity)))
         })
     }
 }

@@ -23,6 +23,15 @@ pub struct HttpMetrics {
     pub silent: Counter,
     /// Connections over which nothing was asked or taken for too long.
     pub quiet: Counter,
+    /// Idle connections that the HTTP and metrics listeners closed at their connection limit.
+    pub evicted: Counter,
+    /// Times that the gRPC listener reached its connection limit.
+    pub grpc_full: Counter,
+    grpc_by_reason: Family<EndLabel, Counter>,
+    /// Idle connections that the gRPC listener closed at its connection limit.
+    pub grpc_evicted: Counter,
+    /// gRPC connections that were closed because they made no call in time.
+    pub grpc_unused: Counter,
 }
 
 /// Labels of `vigilmon_http_cut_off_total`.
@@ -35,6 +44,8 @@ impl Default for HttpMetrics {
     fn default() -> Self {
         let by_reason = Family::<EndLabel, Counter>::default();
         let of = |reason| by_reason.get_or_create(&EndLabel { reason }).clone();
+        let grpc_by_reason = Family::<EndLabel, Counter>::default();
+        let grpc = |reason| grpc_by_reason.get_or_create(&EndLabel { reason }).clone();
         Self {
             without_leader: Counter::default(),
             connections: Gauge::default(),
@@ -43,7 +54,12 @@ impl Default for HttpMetrics {
             late_bodies: of("body"),
             silent: of("silent"),
             quiet: of("quiet"),
+            evicted: of("evicted"),
             by_reason,
+            grpc_full: Counter::default(),
+            grpc_evicted: grpc("evicted"),
+            grpc_unused: grpc("first_call"),
+            grpc_by_reason,
         }
     }
 }
@@ -67,8 +83,18 @@ impl HttpMetrics {
         );
         registry.register(
             "http_cut_off",
-            "HTTP connections and request bodies that timed out, by reason",
+            "HTTP connections and request bodies that timed out or were evicted, by reason",
             self.by_reason.clone(),
+        );
+        registry.register(
+            "grpc_full",
+            "Times the gRPC server reached its connection limit",
+            self.grpc_full.clone(),
+        );
+        registry.register(
+            "grpc_cut_off",
+            "gRPC connections that timed out or were evicted, by reason",
+            self.grpc_by_reason.clone(),
         );
     }
 }

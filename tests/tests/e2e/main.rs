@@ -23,6 +23,7 @@ mod forms;
 mod guides;
 mod heartbeat_incidents;
 mod heartbeats;
+mod idle_connections;
 mod input;
 mod integrators;
 mod keywords;
