@@ -1,6 +1,11 @@
 //! The recipes of the page on templates, one of them against a real Alertmanager.
 
-use serde_json::Value;
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::template;
 use vigilmon_tests::background::get;
 use vigilmon_tests::docs::blocks;
 use vigilmon_tests::process::Plan;
@@ -144,4 +149,32 @@ fn every_recipe_is_sent_signed_and_kept_secret() {
     });
     scene.up.stop();
     clean_folder(&scene.up.data(), CANARY);
+}
+
+#[test]
+fn the_jira_recipe_opens_a_p1_alert_when_a_regional_incident_becomes_global() {
+    let recipe = blocks(PAGE, "jinja").pop().unwrap();
+    let alert = |event: &str, seq: u32, kind: &str, (scope, severity): (&str, &str)| {
+        let at = "2026-03-01T10:00:00.000Z";
+        let body = json!({ "type": event, "timestamp": at, "data": {
+            "incident": {
+                "id": "id", "scope": scope, "severity": severity, "status": "open",
+                "started_at": at, "decided_at": at, "url": "https://example.org/incidents/id",
+            },
+            "transition": { "seq": seq, "kind": kind, "at": at },
+        }});
+        let body = Body::from_json(&body.to_string()).unwrap();
+        let message = Message::render(&body, &BTreeMap::new(), None);
+        let rendered = template::render(&recipe, &body, &message).unwrap()?;
+        let alert: Value = serde_json::from_str(&rendered).unwrap();
+        Some(json!([alert["alias"], alert["priority"]]))
+    };
+    let (regional, global) = (("regional", "warning"), ("global", "critical"));
+    let opened = alert("incident.opened", 1, "opened", regional);
+    assert_eq!(opened, Some(json!(["id", "P3"])));
+    assert_eq!(alert("incident.updated", 2, "acknowledged", regional), None);
+    // Jira only increments a counter if an open alert has the same alias.
+    let widened = alert("incident.updated", 3, "widened", global);
+    assert_eq!(widened, Some(json!(["id-3", "P1"])));
+    assert_eq!(alert("incident.reminder", 3, "widened", global), None);
 }
