@@ -85,6 +85,7 @@ impl Poster {
             Attempted::skipped(format!("this event type is not sent to {}", service.title));
         let mut moved = None;
         let requests = (service.requests)(settings, outgoing);
+        let is_test = outgoing.body.as_ref().is_some_and(|it| it.event == "test");
         for (taken, request) in requests.into_iter().enumerate() {
             let answer = |reply: &Reply| {
                 moved = (service.moved)(reply);
@@ -93,11 +94,15 @@ impl Poster {
             met = self
                 .post(&request.url, HeaderMap::new(), request.body, now, answer)
                 .await;
-            // Only a test has a second request: it resolves what the first has triggered.
+            // A test triggers an alert and resolves it. A widened incident does the reverse.
             if taken > 0
                 && let Answer::Failed(failure) = &mut met.answer
             {
-                failure.text += "; the test alert is still open: resolve it manually";
+                failure.text += if is_test {
+                    "; the test alert is still open: resolve it manually"
+                } else {
+                    "; the previous alert was resolved, but the new one is not open yet"
+                };
                 met.detail.clone_from(&failure.text);
             }
             if met.answer != Answer::Delivered {

@@ -47,7 +47,7 @@ pub static CHANNEL: Table<v1::Channel> = Table {
         key("slack", Kind(&SLACK, kind!(Slack)), "A Slack incoming webhook, or a compatible service"),
         key("discord", Kind(&DISCORD, kind!(Discord)), "A Discord webhook"),
         service!(pagerduty::PAGERDUTY, "a PagerDuty channel", [0, 1]),
-        service!(telegram::TELEGRAM, "a Telegram channel", [0, 1, 2]),
+        service!(telegram::TELEGRAM, "a Telegram channel", [0, 1, 2, 3]),
         service!(teams::TEAMS, "a Teams channel", [0, 1]),
         service!(ntfy::NTFY, "an ntfy channel", [0]),
         key("webhook", Kind(&WEBHOOK, kind!(Webhook)), "An HTTP endpoint that receives signed Standard Webhooks requests"),

@@ -1,6 +1,6 @@
 //! The services against what their makers document: limits, and what answers mean.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use serde_json::Value;
@@ -70,7 +70,103 @@ fn a_pager_hears_of_no_comment_and_no_reminder() {
         body.event = "incident.reminder".to_owned();
         assert_eq!(requests("pagerduty", &message, body), []);
     }
-    assert_eq!(actions, ["trigger", "trigger", "acknowledge", "resolve"]);
+    assert_eq!(
+        actions,
+        ["trigger", "resolve", "trigger", "acknowledge", "resolve"]
+    );
+}
+
+/// PagerDuty's documented deduplication: a trigger pages only if no unresolved alert has its key.
+/// Acknowledging an alert does not release the key.
+#[derive(Default)]
+struct FakePagerDuty {
+    unresolved: BTreeSet<String>,
+    /// The severity of each page.
+    pages: Vec<String>,
+}
+
+impl FakePagerDuty {
+    fn receive(&mut self, request: &Request) {
+        let key = text(request, "/dedup_key");
+        let action = text(request, "/event_action");
+        if action == "resolve" {
+            self.unresolved.remove(&key);
+        } else if action == "trigger" && self.unresolved.insert(key) {
+            self.pages.push(text(request, "/payload/severity"));
+        }
+    }
+}
+
+#[test]
+fn pagerduty_pages_again_when_an_acknowledged_regional_incident_becomes_global() {
+    use TransitionKind::{Acknowledged, Opened, Resolved, Widened};
+    let (mut incident, mut fake) = (incident(Scope::Regional), FakePagerDuty::default());
+    for kind in [Opened, Acknowledged, Widened, Resolved] {
+        step(&mut incident, kind);
+        let body = Body::of_transition(&incident, "https://example.org").unwrap();
+        let opens_alert = pagerduty::PAGERDUTY.opens_alert.unwrap()(&body);
+        assert_eq!(opens_alert, matches!(kind, Opened | Widened), "{kind:?}");
+        let message = Message::render(&body, &BTreeMap::new(), None);
+        for request in requests("pagerduty", &message, body) {
+            fake.receive(&request);
+        }
+    }
+    assert_eq!(fake.pages, ["warning", "critical"]);
+    assert!(fake.unresolved.is_empty());
+}
+
+#[test]
+fn pagerduty_gets_only_a_trigger_if_widening_is_its_first_notification() {
+    let mut incident = incident(Scope::Regional);
+    step(&mut incident, TransitionKind::Opened);
+    step(&mut incident, TransitionKind::Widened);
+    let body = Body::of_incident("incident.opened", &incident, "https://example.org").unwrap();
+    let message = Message::render(&body, &BTreeMap::new(), None);
+    let sent = requests("pagerduty", &message, body);
+    assert_eq!(sent.len(), 1);
+    assert_eq!(text(&sent[0], "/event_action"), "trigger");
+}
+
+fn telegram_settings(token: &str, topic: &str) -> Result<Settings, Problems> {
+    let mut settings = Settings::default();
+    settings.set("token", token);
+    settings.set("topic", topic);
+    telegram::TELEGRAM.checked(settings)
+}
+
+#[test]
+fn a_telegram_topic_is_sent_as_a_numeric_message_thread_id() {
+    let outgoing = Outgoing {
+        message: Message::render(&Body::of_test(START), &BTreeMap::new(), None),
+        body: None,
+        key: String::new(),
+    };
+    for (topic, expected) in [("42", Some(Value::from(42))), ("", None)] {
+        let settings = telegram_settings("1:secret:-100", topic).unwrap();
+        let sent = (telegram::TELEGRAM.requests)(&settings, &outgoing);
+        let body: Value = serde_json::from_str(&sent[0].body).unwrap();
+        assert_eq!(body["chat_id"], "-100");
+        assert_eq!(body.get("message_thread_id"), expected.as_ref());
+    }
+}
+
+#[test]
+fn an_invalid_or_misplaced_telegram_topic_is_rejected_with_the_fix() {
+    for (token, topic, field, remedy) in [
+        ("1:secret:-100/42", "", "telegram.chat", "--topic"),
+        ("1:secret:-100:42", "", "telegram.chat", "--topic"),
+        ("1:secret:@name/42", "", "telegram.chat", "--topic"),
+        ("1:secret:-100", "alerts", "telegram.topic", "link"),
+        ("1:secret:-100", "0", "telegram.topic", "link"),
+        ("1:secret:-100", "-42", "telegram.topic", "link"),
+    ] {
+        let problems = telegram_settings(token, topic).err().unwrap();
+        let [problem] = problems.as_slice() else {
+            panic!("{problems:?}");
+        };
+        assert_eq!(problem.field, field);
+        assert!(problem.remedy.contains(remedy), "{problem:?}");
+    }
 }
 
 #[test]

@@ -29,7 +29,8 @@ pub static PAGERDUTY: Service = Service {
     check,
     requests,
     answer,
-    opens_alert: Some(|body| actions(body) == [TRIGGER]),
+    opens_alert: Some(|body| actions(body).last() == Some(&TRIGGER)),
+    caveat: Some("the event is only queued; confirm in PagerDuty that the service received it"),
     ..Service::DEFAULT
 };
 
@@ -64,7 +65,10 @@ fn actions(body: &Body) -> &'static [&'static str] {
         ("test", _) => &[TRIGGER, "resolve"],
         (reminders::EVENT, _) => &[],
         (_, "resolved") => &["resolve"],
-        ("incident.opened" | "system.opened", _) | (_, "opened" | "widened") => &[TRIGGER],
+        ("incident.opened" | "system.opened", _) | (_, "opened") => &[TRIGGER],
+        // A trigger on an existing alert pages nobody. The alert may have been acknowledged in
+        // PagerDuty itself, so it is replaced regardless of the incident's status.
+        (_, "widened") => &["resolve", TRIGGER],
         (_, "acknowledged") => &["acknowledge"],
         _ => &[],
     }

@@ -26,6 +26,11 @@ pub static TELEGRAM: Service = Service {
             "--chat <CHAT>",
             "Telegram chat ID or @name, if it is not appended to the token",
         ),
+        Setting::option(
+            TOPIC,
+            "--topic <ID>",
+            "ID of the topic to post in, if the Telegram chat is a forum",
+        ),
         Setting::OTHER_ADDRESS,
     ],
     address: "https://api.telegram.org",
@@ -45,18 +50,18 @@ pub static TELEGRAM: Service = Service {
 
 const TOKEN: &str = "token";
 const CHAT: &str = "chat";
+const TOPIC: &str = "topic";
 /// Longest message, in characters.
 const TEXT_MAX: usize = 4096;
 
 fn check(settings: &mut Settings, problems: &mut Problems) {
     // A token has a colon of its own.
     let given = settings.get(TOKEN).to_owned();
-    if let Some((token, chat)) = given.rsplit_once(':')
-        && token.contains(':')
+    if let Some((colon, _)) = given.match_indices(':').nth(1)
         && settings.get(CHAT).is_empty()
     {
-        settings.set(TOKEN, token);
-        settings.set(CHAT, chat);
+        settings.set(TOKEN, &given[..colon]);
+        settings.set(CHAT, &given[colon + 1..]);
     }
     let is_word = |text: &str| {
         !text.is_empty()
@@ -73,9 +78,20 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
         );
     }
     let remedy = "use TOKEN:CHAT or set `chat` to a value such as -1001234567890 or @name";
+    let is_chat =
+        |chat: &str| chat.parse::<i64>().is_ok() || chat.strip_prefix('@').is_some_and(is_word);
+    let has_topic = |text: &str| {
+        text.split_once(['/', ':'])
+            .is_some_and(|(chat, topic)| is_chat(chat) && topic_id(topic).is_some())
+    };
     match settings.get(CHAT) {
         "" => problems.add("telegram.token", "does not specify a chat", remedy),
-        chat if chat.parse::<i64>().is_ok() || chat.strip_prefix('@').is_some_and(is_word) => {}
+        chat if is_chat(chat) => {}
+        chat if has_topic(chat) => problems.add(
+            "telegram.chat",
+            "includes a topic ID",
+            "specify the topic separately with --topic, or `topic` in a configuration file",
+        ),
         // Not repeated: written in the wrong order, it is the secret.
         _ => problems.add(
             "telegram.chat",
@@ -83,6 +99,18 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
             remedy,
         ),
     }
+    let topic = settings.get(TOPIC);
+    if !topic.is_empty() && topic_id(topic).is_none() {
+        problems.add(
+            "telegram.topic",
+            "is not a positive integer",
+            "use the last number of the topic's link, such as 42 in https://t.me/c/1234567890/42",
+        );
+    }
+}
+
+fn topic_id(text: &str) -> Option<i32> {
+    text.parse().ok().filter(|id| *id > 0)
 }
 
 fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
@@ -97,11 +125,14 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     ];
     let links: String = links.into_iter().flatten().collect();
     let facts = chat::plain_facts(message, TEXT_MAX - chat::size(&title) - chat::size(&links));
-    let body = json!({
+    let mut body = json!({
         "chat_id": settings.get(CHAT),
         "text": format!("{title}\n{}{links}", facts.join("\n")),
         "link_preview_options": { "is_disabled": true },
     });
+    if let Some(topic) = topic_id(settings.get(TOPIC)) {
+        body["message_thread_id"] = json!(topic);
+    }
     vec![Request {
         url: address(settings),
         body: body.to_string(),

@@ -1,10 +1,11 @@
-//! Slack and Discord: what is posted to them, and what their answers mean.
+//! Requests to Slack, Discord and PagerDuty, and the interpretation of their responses.
 
 use std::collections::BTreeMap;
 
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::discord::{self, DISCORD};
 use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::service::pagerduty::PAGERDUTY;
 use vigilmon_common::notify::slack::{self, SLACK};
 
 use super::*;
@@ -169,4 +170,36 @@ async fn a_refusal_that_quotes_the_message_does_not_repeat_its_link() {
         .send(&SLACK, &at(&receiver.url()), &outgoing, now())
         .await;
     assert_eq!(sent.detail, "HTTP 400: https://example.org/ack/…");
+}
+
+async fn send_to_pagerduty(body: Body, statuses: [u16; 2]) -> Attempted {
+    let receiver = Receiver::start().await;
+    receiver.plan(statuses.map(Planned::status));
+    let outgoing = Outgoing {
+        body: Some(body),
+        ..outgoing()
+    };
+    poster()
+        .send(&PAGERDUTY, &at(&receiver.url()), &outgoing, now())
+        .await
+}
+
+#[tokio::test]
+async fn a_failed_second_pagerduty_request_reports_the_state_of_the_alert() {
+    let test = failure(send_to_pagerduty(Body::of_test(now()), [202, 503]).await);
+    assert!(test.text.contains("test alert is still open"), "{test:?}");
+
+    let mut widened = Body::from_json(&row(1, 1).body).unwrap();
+    widened.event = "incident.updated".to_owned();
+    widened.data.transition.as_mut().unwrap().kind = "widened".to_owned();
+    let widened = failure(send_to_pagerduty(widened, [202, 503]).await);
+    assert_eq!(widened.kind, FailureKind::Transient);
+    assert!(widened.text.contains("not open yet"), "{widened:?}");
+}
+
+#[tokio::test]
+async fn an_event_that_pagerduty_accepts_is_reported_as_only_queued() {
+    let sent = send_to_pagerduty(Body::of_test(now()), [202, 202]).await;
+    assert_eq!(sent.answer, Answer::Delivered);
+    assert!(sent.detail.contains("only queued"), "{sent:?}");
 }
