@@ -4,14 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::id::{ChannelId, RouteId};
-use crate::incident::Scope;
+use crate::incident::{Incident, Scope, Subject};
 use crate::monitor::Severity;
 use crate::name::Name;
 use crate::notify::SERVICES;
 use crate::notify::body::Body;
+use crate::notify::delivery::RateLimit;
 use crate::notify::service::Service;
+use crate::plural::counted;
 use crate::problem::Problems;
 use crate::time::Time;
+
+/// The maximum number of incidents that a warning lists by name.
+const LISTED_MAX: usize = 5;
 
 /// Where messages go.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -30,6 +35,48 @@ pub struct Channel {
     pub created_at: Time,
     /// Grows with every save: the etag.
     pub version: u64,
+}
+
+impl Channel {
+    /// Returns a warning if changing this channel to `new` would leave alerts open in a paging
+    /// service. PagerDuty accepts a `resolve` event under any key, but applies it only under the
+    /// key that triggered the alert.
+    #[must_use]
+    pub fn stranded_alerts_warning<'a>(
+        &self,
+        new: &ChannelKind,
+        incidents: impl IntoIterator<Item = &'a Incident>,
+    ) -> Option<String> {
+        let ChannelKind::Post { service, .. } = &self.kind else {
+            return None;
+        };
+        if service.opens_alert.is_none() || self.kind == *new {
+            return None;
+        }
+        let has_alert = |incident: &&Incident| {
+            let mut notified = incident.told.iter();
+            incident.is_open() && notified.any(|it| it.channel == self.id && it.opened)
+        };
+        let name = |incident: &'a Incident| match &incident.subject {
+            Subject::Monitor(monitor) => monitor.name.as_str(),
+            Subject::System(system) => system.about.as_str(),
+        };
+        let mut names: Vec<&str> = incidents.into_iter().filter(has_alert).map(name).collect();
+        if names.is_empty() {
+            return None;
+        }
+        names.sort_unstable();
+        let mut listed = names[..names.len().min(LISTED_MAX)].join(", ");
+        if names.len() > LISTED_MAX {
+            listed += &format!(" and {} more", names.len() - LISTED_MAX);
+        }
+        Some(format!(
+            "{title} was notified of {} ({listed}) with the previous settings, and a different \
+             key or destination cannot resolve existing alerts; resolve them manually in {title}",
+            counted(names.len(), "open incident"),
+            title = service.title,
+        ))
+    }
 }
 
 /// What a channel is. Secrets (URLs that are keys, signing secrets) are sealed bytes: only the
@@ -96,6 +143,15 @@ impl ChannelKind {
             Self::Post { service, .. } => service.opens_alert.is_none(),
             Self::Email { .. } => true,
             Self::Webhook { .. } | Self::Inbox => false,
+        }
+    }
+
+    /// The rate limit that deliveries must observe, if the service has one.
+    #[must_use]
+    pub const fn rate_limit(&self) -> Option<RateLimit> {
+        match self {
+            Self::Post { service, .. } => service.rate_limit,
+            Self::Email { .. } | Self::Webhook { .. } | Self::Inbox => None,
         }
     }
 
@@ -231,6 +287,9 @@ pub fn check_fallback(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::incident::{NotifiedChannel, TransitionKind};
+    use crate::notify::service::{pagerduty::PAGERDUTY, slack::SLACK};
+    use crate::notify::testkit::{incident, service_channel, step};
 
     fn id(n: u8) -> ChannelId {
         ChannelId::from_bytes([n; 16])
@@ -247,6 +306,32 @@ mod tests {
             version: 1,
         };
         (channel.id, channel)
+    }
+
+    #[test]
+    fn changing_a_paging_channel_warns_only_about_its_own_open_alerts() {
+        let notified = |n, opened| Incident {
+            told: vec![NotifiedChannel {
+                channel: id(n),
+                events: Vec::new(),
+                opened,
+            }],
+            ..incident(Scope::Global)
+        };
+        let (open, mut resolved) = (notified(1, true), notified(1, true));
+        step(&mut resolved, TransitionKind::Resolved);
+        let (pager, new) = (service_channel(1, &PAGERDUTY), ChannelKind::Inbox);
+
+        let one = pager.stranded_alerts_warning(&new, [&open]).unwrap();
+        assert!(one.contains("1 open incident (api)"), "{one}");
+        let many = pager.stranded_alerts_warning(&new, [&open; 7]).unwrap();
+        assert!(many.contains("7 open incidents (api, api, api, api, api and 2 more)"));
+
+        let unaffected = [resolved, notified(1, false), notified(2, true)];
+        assert_eq!(pager.stranded_alerts_warning(&new, &unaffected), None);
+        assert_eq!(pager.stranded_alerts_warning(&pager.kind, [&open]), None);
+        let chat = service_channel(1, &SLACK);
+        assert_eq!(chat.stranded_alerts_warning(&new, [&open]), None);
     }
 
     #[test]

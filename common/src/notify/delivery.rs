@@ -47,6 +47,7 @@ mod digests;
 mod effects;
 mod pace;
 mod queue;
+mod rate_limit;
 mod settled;
 mod step;
 mod waiting;
@@ -57,6 +58,8 @@ pub use answer::{
 pub use effects::{Change, Effects, Input, Report};
 use queue::{Destination, Queues};
 pub use queue::{FAILING_AFTER, Limits};
+pub use rate_limit::RateLimit;
+use rate_limit::Throttle;
 use settled::Settled;
 use step::Step;
 use waiting::Waiting;
@@ -86,6 +89,8 @@ pub struct Delivery {
     entries: BTreeMap<u64, Entry>,
     queues: Queues,
     takes_digests: BTreeSet<ChannelId>,
+    /// Only for channels whose service has a [`RateLimit`].
+    throttles: BTreeMap<ChannelId, Throttle>,
     /// The other rows of each digest in flight, by its first.
     digests: BTreeMap<u64, Vec<u64>>,
     /// When the fallback's copy of a row is due.
@@ -192,6 +197,9 @@ impl Delivery {
         let copies = copies.into_iter();
         self.copy_due = copies.map(|(at, id)| (at.moved(by_millis), id)).collect();
         self.queues.clock_set(by_millis);
+        for throttle in self.throttles.values_mut() {
+            throttle.clock_set(by_millis);
+        }
         self.waiting.clock_set(by_millis);
         // Silences end by the wall clock.
         self.waiting.hurry_silenced(step.now);

@@ -15,7 +15,7 @@ use url::Url;
 
 use super::SERVICES;
 use super::body::Body;
-use super::delivery::Answer;
+use super::delivery::{Answer, RateLimit};
 use super::message::Message;
 use crate::heartbeat::is_pasted;
 use crate::problem::Problems;
@@ -61,6 +61,8 @@ pub struct Service {
     pub opens_alert: Option<fn(&Body) -> bool>,
     /// What a success does not promise.
     pub caveat: Option<&'static str>,
+    /// A limit that the service enforces without rejecting requests, so the sender must observe it.
+    pub rate_limit: Option<RateLimit>,
     /// The hosts that are this service's alone, where it has any.
     pub site: Option<Site>,
 }
@@ -139,6 +141,7 @@ impl Service {
         moved: |_| None,
         opens_alert: None,
         caveat: None,
+        rate_limit: None,
         site: None,
     };
 

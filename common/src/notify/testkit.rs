@@ -16,6 +16,7 @@ use crate::name::{Name, Region};
 use crate::notify::channel::{Channel, ChannelKind, Route, Step};
 use crate::notify::message::{Fact, Marker, Message};
 use crate::notify::routing::Routing;
+use crate::notify::service::Service;
 use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
@@ -35,6 +36,15 @@ pub(super) fn channel(n: u8) -> Channel {
         created_at: Time::EPOCH,
         version: 1,
     }
+}
+
+pub(super) fn service_channel(n: u8, service: &'static Service) -> Channel {
+    let kind = ChannelKind::Post {
+        service,
+        shown: String::new(),
+        settings: BTreeMap::new(),
+    };
+    Channel { kind, ..channel(n) }
 }
 
 pub(super) fn route(n: u8, to: &[u8]) -> Route {

@@ -1,5 +1,7 @@
 //! Channels: kept, tested, and what became of their messages.
 
+use std::sync::Arc;
+
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
@@ -94,7 +96,7 @@ impl ChannelService for Api {
             .flatten();
         let sealed = if wanted.kind {
             let checker = &self.channels;
-            let sealed = checker.seal_waiting(given.kind, Some(stored.kind), &mut problems);
+            let sealed = checker.seal_waiting(given.kind, Some(stored.kind.clone()), &mut problems);
             sealed.await.map_err(error::status)?
         } else {
             None
@@ -110,6 +112,12 @@ impl ChannelService for Api {
             .update_channel(caller.actor(), &id, new_name, kind, fallback, etag)
             .await;
         let channel = saved.map_err(error::status)?;
+        // The response has no field for warnings.
+        let open = self.engine.incidents(true);
+        let open = open.iter().map(Arc::as_ref);
+        if let Some(reason) = stored.stranded_alerts_warning(&channel.kind, open) {
+            tracing::warn!(channel = %channel.name, reason, "channel change leaves alerts open");
+        }
         Ok(Response::new(show_once(
             self.channel_wire(&channel, project),
             made.flatten(),

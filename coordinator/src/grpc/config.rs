@@ -51,7 +51,7 @@ impl ConfigService for Api {
         match planned.plan {
             Ok(plan) => {
                 answer.unchanged = count(plan.unchanged);
-                answer.steps = ChangeList::of(&planned.on, &plan).steps(&plan);
+                answer.steps = self.plan_steps(&planned.on, &plan);
                 answer.unheard = planned.unheard;
             }
             Err(problems) => answer.problems = problems_to_wire(&problems),
@@ -81,7 +81,7 @@ impl ConfigService for Api {
         }
         let answer = v1::ApplyResponse {
             unchanged: count(plan.unchanged),
-            steps: ChangeList::of(&planned.on, &plan).steps(&plan),
+            steps: self.plan_steps(&planned.on, &plan),
             secrets: planned.made,
             unheard: planned.unheard,
         };
@@ -114,6 +114,10 @@ struct Planned {
 }
 
 impl Api {
+    fn plan_steps(&self, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
+        ChangeList::of(on, plan).steps(plan, &self.engine.incidents(true))
+    }
+
     /// Thousands of drafts take a while: they are checked apart from the tasks.
     async fn planned(
         &self,

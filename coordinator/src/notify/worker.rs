@@ -278,10 +278,7 @@ impl Worker {
         };
         for id in named {
             let channel = self.shared.channels.channel(id);
-            // What is for a channel that is off goes to its fallback without waiting for a digest.
-            let takes_digests =
-                channel.is_some_and(|it| it.disabled.is_none() && it.kind.takes_digests());
-            self.machine.set_takes_digests(id, takes_digests);
+            self.machine.configure_channel(id, channel.as_ref());
         }
         self.apply_all(vec![(input, None)]).await
     }

@@ -23,7 +23,7 @@ fn add_all(cli: &Cli, services: &Services) {
     let url = services.url("");
     for channel in [
         format!("pagerduty --pagerduty {PAGERDUTY_KEY} --url {url}/v2/enqueue"),
-        format!("telegram --telegram {TELEGRAM_TOKEN}:{GROUP} --url {url}"),
+        format!("telegram --telegram {TELEGRAM_TOKEN}:{GROUP} --topic 42 --url {url}"),
         format!("teams --teams {url}/workflows/usual?sig={CANARY}"),
         format!("bare --teams {url}/workflows/bare --card bare"),
         format!("ntfy --ntfy {url}/{CANARY}"),
@@ -146,6 +146,8 @@ fn channels_outlive_a_restart_an_export_and_their_form() {
     assert_eq!(events[0]["dedup_key"], events[1]["dedup_key"]);
     assert!(test("teams").contains("202 Accepted; check the workflow's run history"));
     assert!(test("telegram").contains(&SUPERGROUP.to_string()));
+    let posted = services.wait_for("telegram", 1, SOON);
+    assert_eq!(posted[0]["message_thread_id"], 42);
     let telegram = |url: &str| {
         let keys = format!("token: keep, chat: {SUPERGROUP}, url: '{url}'");
         apply(&format!(
@@ -211,4 +213,43 @@ fn what_cannot_work_is_refused_at_once_or_in_the_words_of_the_service() {
         );
         cli.ok(&["channel", "remove", "x"]);
     }
+}
+
+#[test]
+fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
+    let (scene, services, site) = (Scene::start(), Services::start(), Target::start());
+    let (file, url) = (
+        scene.up.folder().join("duty.yaml"),
+        services.url("/v2/enqueue"),
+    );
+    let apply = |digit: &str| {
+        let settings = format!("key: k{}, url: '{url}'", digit.repeat(31));
+        let yaml = format!("channels: [{{name: duty, pagerduty: {{{settings}}}}}]");
+        std::fs::write(&file, yaml).unwrap();
+        let done = scene.cli.run(&["apply", "-f", file.to_str().unwrap()]);
+        assert_eq!(done.code, 0, "{done:#?}");
+        done.err
+    };
+    apply("1");
+    assert!(!apply("2").contains("PagerDuty"));
+    scene.watch("api", &site.url(), &[]);
+    site.behave(Behaviour::status(503));
+    services.wait_for("pagerduty", 1, SOON);
+    wait::until_a_command_says("the incident is listed", SOON, || {
+        !scene.cli.rows(&["incident", "list"]).is_empty()
+    });
+
+    let warned = apply("3");
+    assert!(warned.contains("warning: duty: PagerDuty"), "{warned}");
+
+    let editor = Visit::begin(&scene.up, "editor");
+    let form = "/alerts/channels/duty/edit";
+    let save = |typed: &[(&str, &str)]| editor.send_form(form, &editor.look(form), typed);
+    assert_eq!(save(&[]).status, 303);
+    let page = save(&[("pagerduty.key", PAGERDUTY_KEY)]).body;
+    assert!(
+        page.contains("open incident") && page.contains("api"),
+        "{page}"
+    );
+    assert!(!page.contains(CANARY), "{page}");
 }

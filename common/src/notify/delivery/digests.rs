@@ -1,11 +1,26 @@
 //! Which rows share an attempt in a storm.
 
-use super::{ChannelId, Delivery, Destination, Row, RowSubject, Step, Time, next_at};
+use super::{ChannelId, Delivery, Destination, Row, RowSubject, Step, Throttle, Time, next_at};
+use crate::notify::channel::Channel;
 
 /// Most rows of one digest, since they are settled in one commit. The rest follows at once.
 pub(super) const DIGEST_MAX: usize = 5_000;
 
 impl Delivery {
+    /// Applies the digest and rate limit rules of a channel's type. `None` means that it was removed.
+    pub fn configure_channel(&mut self, id: ChannelId, channel: Option<&Channel>) {
+        // Notifications for a disabled channel go to its fallback without waiting for a digest.
+        let enabled = channel.filter(|it| it.disabled.is_none());
+        self.set_takes_digests(id, enabled.is_some_and(|it| it.kind.takes_digests()));
+        let limit = enabled.and_then(|it| it.kind.rate_limit());
+        if limit != self.throttles.get(&id).map(|it| it.limit) {
+            match limit {
+                Some(limit) => self.throttles.insert(id, Throttle::new(limit)),
+                None => self.throttles.remove(&id),
+            };
+        }
+    }
+
     /// Says whether a channel gets digests in a storm. By default it gets every row by itself.
     pub fn set_takes_digests(&mut self, channel: ChannelId, takes_digests: bool) {
         if takes_digests {
@@ -31,6 +46,8 @@ impl Delivery {
 
     /// The rows of the attempt that begins with `first`.
     pub(super) fn gather(&mut self, first: Row, step: &mut Step<'_>) -> Vec<Row> {
+        let throttle = self.throttles.get_mut(&first.channel);
+        let is_near_limit = throttle.is_some_and(|it| it.record(step.now));
         if !self.is_paced(&first) {
             return vec![first];
         }
@@ -42,7 +59,11 @@ impl Delivery {
         let is_storm = queue.pace.next_digest().is_some_and(has_waited);
         let mut rows = vec![first];
         if !is_storm || self.add_waiting(&mut rows, &to, step) {
-            self.queues.queue(&to).pace.sent(rows.len(), step.now);
+            let pace = &mut self.queues.queue(&to).pace;
+            pace.sent(rows.len(), step.now);
+            if is_near_limit {
+                pace.slow_down(step.now);
+            }
         }
         rows
     }

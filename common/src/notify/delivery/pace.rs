@@ -12,7 +12,7 @@ const BURST: usize = 5;
 /// Between digests in the first [`LONG_GAP`] of a storm.
 const SHORT_GAP: Duration = Duration::from_secs(10);
 /// Between later digests. Well below [`super::COPY_AFTER`], or waiting would set off the fallback.
-const LONG_GAP: Duration = Duration::from_secs(60);
+pub(super) const LONG_GAP: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub(super) enum Pace {
@@ -58,6 +58,16 @@ impl Pace {
                 }
             }
         }
+    }
+
+    /// Holds further messages for a digest that is due after [`LONG_GAP`].
+    pub(super) fn slow_down(&mut self, now: Time) {
+        let since = match self {
+            Self::Calm(_) => now,
+            Self::Storm { since, .. } => *since,
+        };
+        let next = now + LONG_GAP;
+        *self = Self::Storm { since, next };
     }
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {

@@ -7,6 +7,7 @@ use crate::identity::notification_key;
 use crate::notify::testkit::{START, channel_id};
 
 mod random;
+mod rate_limits;
 mod receivers;
 mod steps;
 mod storms;

@@ -1,11 +1,14 @@
 //! Microsoft Teams, by the webhook of a workflow: an Adaptive Card. Its texts are `TextRun`s, which
 //! unlike `TextBlock`s and `FactSet`s are not read as Markdown.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use url::Url;
 
 use super::{Message, Outgoing, Problems, Request, Service, Setting, Settings, URL};
 use crate::notify::chat;
+use crate::notify::delivery::RateLimit;
 
 /// Teams.
 pub static TEAMS: Service = Service {
@@ -28,6 +31,11 @@ pub static TEAMS: Service = Service {
     check,
     requests,
     caveat: Some("check the workflow's run history to confirm that it was posted"),
+    // The Teams connector's limit for posts by the Flow bot. The webhook responds with 202 regardless.
+    rate_limit: Some(RateLimit {
+        messages: 25,
+        window: Duration::from_secs(300),
+    }),
     ..Service::DEFAULT
 };
 

@@ -1,10 +1,12 @@
 //! A plan in words: what is done to which object, and which fields an update changes.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use vigilmon_common::decide::advice;
 use vigilmon_common::difference::{Field, difference};
 use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::status_page::{Logo, StatusPage};
@@ -51,7 +53,7 @@ impl ChangeList {
     }
 
     /// What is done, object by object.
-    pub(super) fn steps(mut self, plan: &Plan) -> Vec<v1::ConfigStep> {
+    pub(super) fn steps(mut self, plan: &Plan, open: &[Arc<Incident>]) -> Vec<v1::ConfigStep> {
         let mut steps = Vec::new();
         for save in &plan.regions {
             let changes = self.changes(save, Self::region);
@@ -67,7 +69,13 @@ impl ChangeList {
                     to: HIDDEN.to_owned(),
                 });
             }
-            steps.push(step(Object::Channel, &save.now.name, save, changes));
+            let warning = save.former.as_ref().and_then(|former| {
+                former.stranded_alerts_warning(&save.now.kind, open.iter().map(Arc::as_ref))
+            });
+            steps.push(v1::ConfigStep {
+                advice: warning.unwrap_or_default(),
+                ..step(Object::Channel, &save.now.name, save, changes)
+            });
         }
         for save in &plan.routes {
             let changes = self.changes(save, Self::route);

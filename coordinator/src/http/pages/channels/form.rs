@@ -1,6 +1,8 @@
 //! The form of a channel, for a new one or one that is edited. Where it leads is a secret: it is shown as `…`, and
 //! stays when that comes back. A signing secret that was made is shown once.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::Form as Posted;
 use axum::extract::{Path, State};
@@ -37,6 +39,7 @@ static LAYOUT: Layout = Layout {
                 look("pagerduty.key", "Integration key"),
                 look("telegram.token", "Bot token").like("123456:ABC-DEF…"),
                 look("telegram.chat", "Chat ID").like("-1001234567890"),
+                look("telegram.topic", "Topic ID").like("42"),
                 look("teams.url", "Workflow URL"),
                 look("ntfy.url", "Topic URL").like("https://ntfy.sh/…"),
                 look("webhook.url", "URL")
@@ -76,6 +79,15 @@ struct MadeSecretPage {
     path: String,
     name: String,
     secret: String,
+}
+
+#[derive(Template)]
+#[template(path = "pages/channel_saved.html", blocks = ["main"])]
+struct SavedWithWarningPage {
+    frame: Frame,
+    path: String,
+    name: String,
+    warning: String,
 }
 
 /// The kinds that can be made. The demonstration alone has an inbox.
@@ -219,13 +231,33 @@ async fn take(asking: Asking<'_, v1::Channel>, edited: Option<Channel>, given: G
         (Err(error), _) => return asking.refused(&given, error),
     };
     let Some(secret) = made else {
-        return see_other(&path(&saved));
+        return after_save(&asking, edited.as_ref(), &saved);
     };
     let page = MadeSecretPage {
         frame: Frame::new(asking.pages, asking.user, "alerts", "Signing secret"),
         path: path(&saved),
         name: saved.name.to_string(),
         secret,
+    };
+    asking.wanted.answer(&page.frame, &page, &page.as_main())
+}
+
+/// Redirects to the channel, unless the change leaves alerts open that the user must resolve.
+fn after_save(
+    asking: &Asking<'_, v1::Channel>,
+    former: Option<&Channel>,
+    saved: &Channel,
+) -> Response {
+    let open = asking.pages.site.engine.incidents(true);
+    let open = open.iter().map(Arc::as_ref);
+    let Some(warning) = former.and_then(|it| it.stranded_alerts_warning(&saved.kind, open)) else {
+        return see_other(&path(saved));
+    };
+    let page = SavedWithWarningPage {
+        frame: Frame::new(asking.pages, asking.user, "alerts", "Channel saved"),
+        path: path(saved),
+        name: saved.name.to_string(),
+        warning,
     };
     asking.wanted.answer(&page.frame, &page, &page.as_main())
 }

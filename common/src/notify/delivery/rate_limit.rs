@@ -1,0 +1,63 @@
+//! Keeps a channel within a rate limit that its service does not report in responses.
+//!
+//! Near the limit, the channel is slowed to one digest per [`LONG_GAP`] instead of being paused, so
+//! that no notification waits long enough to be copied to the fallback channel. The history is not
+//! stored across restarts.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::pace::LONG_GAP;
+use crate::time::Time;
+
+/// Messages left unused for test notifications, which are never delayed, and for network jitter.
+const HEADROOM: usize = 2;
+
+/// The number of messages that a service allows in any sliding window.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct RateLimit {
+    /// Messages per window. Must allow more than one per minute.
+    pub messages: usize,
+    /// The length of the window.
+    pub window: Duration,
+}
+
+#[derive(Debug)]
+pub(super) struct Throttle {
+    pub(super) limit: RateLimit,
+    /// Start times of the latest attempts, oldest first. At most [`Self::threshold`] are kept.
+    recent: VecDeque<Time>,
+}
+
+impl Throttle {
+    pub(super) const fn new(limit: RateLimit) -> Self {
+        Self {
+            limit,
+            recent: VecDeque::new(),
+        }
+    }
+
+    /// Counts an attempt, and returns whether the next one must wait for [`LONG_GAP`].
+    pub(super) fn record(&mut self, now: Time) -> bool {
+        self.recent.retain(|at| now <= *at + self.limit.window);
+        self.recent.push_back(now);
+        if self.recent.len() > self.threshold() {
+            self.recent.pop_front();
+        }
+        self.recent.len() >= self.threshold()
+    }
+
+    pub(super) fn clock_set(&mut self, by_millis: i64) {
+        for at in &mut self.recent {
+            *at = at.moved(by_millis);
+        }
+    }
+
+    /// Reserves enough of the limit for a whole window of slow digests.
+    fn threshold(&self) -> usize {
+        let digests = self.limit.window.as_secs().div_ceil(LONG_GAP.as_secs());
+        let digests = usize::try_from(digests).unwrap_or(usize::MAX);
+        let unreserved = self.limit.messages.saturating_sub(digests);
+        unreserved.saturating_sub(HEADROOM)
+    }
+}
