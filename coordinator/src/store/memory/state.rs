@@ -97,42 +97,65 @@ impl StateStore for MemoryState {
 
 /// What makes an empty state this one.
 fn puts(state: State) -> Vec<Change> {
+    // No `..`, so that a new field cannot be forgotten.
+    let State {
+        epoch: _,
+        commit: _,
+        applied,
+        pinged,
+        alive,
+        revision,
+        monitors,
+        durables,
+        heartbeats,
+        heartbeat_durables,
+        ping_key,
+        incidents,
+        rows,
+        channels,
+        routes,
+        silences,
+        status_pages,
+        posts,
+        regions,
+        agents,
+        agent_tokens,
+        api_tokens,
+        generations,
+    } = state;
     let mut puts = vec![
-        Change::SetApplied(state.applied),
-        Change::SetRevision(state.revision),
-        Change::SetPinged(state.pinged),
+        Change::SetApplied(applied),
+        Change::SetRevision(revision),
+        Change::SetPinged(pinged),
     ];
-    puts.extend(state.alive.map(Change::SetAlive));
-    puts.extend(state.ping_key.map(Change::PutPingKey));
-    let monitors = state.monitors.into_values();
+    puts.extend(alive.map(Change::SetAlive));
+    puts.extend(ping_key.map(Change::PutPingKey));
+    let monitors = monitors.into_values();
     puts.extend(monitors.map(|m| Change::PutMonitor(Box::new(m))));
-    let durables = state.durables.into_iter();
+    let durables = durables.into_iter();
     puts.extend(durables.map(|(id, d)| Change::PutDurable(id, Box::new(d))));
-    let heartbeats = state.heartbeats.into_values();
+    let heartbeats = heartbeats.into_values();
     puts.extend(heartbeats.map(|h| Change::PutHeartbeat(Box::new(h))));
-    let durables = state.heartbeat_durables.into_iter();
+    let durables = heartbeat_durables.into_iter();
     puts.extend(durables.map(|(id, d)| Change::PutHeartbeatDurable(id, Box::new(d))));
-    let incidents = state.incidents.into_values();
+    let incidents = incidents.into_values();
     puts.extend(incidents.map(|i| Change::PutIncident(Box::new(i))));
-    puts.extend(
-        state
-            .rows
-            .into_values()
-            .map(|r| Change::PutRow(Box::new(r))),
-    );
-    let channels = state.channels.into_values();
+    puts.extend(rows.into_values().map(|r| Change::PutRow(Box::new(r))));
+    let channels = channels.into_values();
     puts.extend(channels.map(|c| Change::PutChannel(Box::new(c))));
-    let routes = state.routes.into_values();
+    let routes = routes.into_values();
     puts.extend(routes.map(|r| Change::PutRoute(Box::new(r))));
-    let pages = state.status_pages.into_values();
+    let silences = silences.into_values();
+    puts.extend(silences.map(|s| Change::PutSilence(Box::new(s))));
+    let pages = status_pages.into_values();
     puts.extend(pages.map(|p| Change::PutStatusPage(Box::new(p))));
-    let posts = state.posts.into_iter();
+    let posts = posts.into_iter();
     puts.extend(posts.map(|((page, _), post)| Change::PutPost(page, Box::new(post))));
-    puts.extend(state.regions.into_values().map(Change::PutRegion));
-    puts.extend(state.agents.into_values().map(Change::PutAgent));
-    puts.extend(state.agent_tokens.into_values().map(Change::PutAgentToken));
-    puts.extend(state.api_tokens.into_values().map(Change::PutApiToken));
-    let generations = state.generations.into_iter();
+    puts.extend(regions.into_values().map(Change::PutRegion));
+    puts.extend(agents.into_values().map(Change::PutAgent));
+    puts.extend(agent_tokens.into_values().map(Change::PutAgentToken));
+    puts.extend(api_tokens.into_values().map(Change::PutApiToken));
+    let generations = generations.into_iter();
     puts.extend(generations.map(|(cause, n)| Change::PutGeneration(cause, n)));
     puts
 }

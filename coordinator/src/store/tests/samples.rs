@@ -9,7 +9,8 @@ use vigilmon_common::heartbeat::{
     PingToken, Signal, Unobserved,
 };
 use vigilmon_common::id::{
-    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, StatusPageId, TokenId, WarningId,
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, SilenceId, StatusPageId, TokenId,
+    WarningId,
 };
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, IncidentLog, IncidentStatus, MonitorFacts, NotifiedChannel,
@@ -22,6 +23,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
+use vigilmon_common::silence::{Schedule, Silence, Window};
 use vigilmon_common::status_page::{
     Accent, Language, Logo, PageEntry, Post, PostStatus, Slug, StatusPage,
 };
@@ -414,6 +416,25 @@ pub(super) fn route(n: u64) -> Route {
         }],
         created_at: DAY_START,
         version: 2,
+    }
+}
+
+pub(super) fn silence(n: u64) -> Silence {
+    Silence {
+        id: SilenceId::from_bytes(bytes(n)),
+        maintenance: Some(Name::parse("patch-day").unwrap()),
+        reason: "kernel update".to_owned(),
+        monitors: vec![Name::parse("api").unwrap()],
+        labels: BTreeMap::from([("team".to_owned(), "web".to_owned())]),
+        severity: vec![Severity::Warning],
+        channels: vec![channel_id(n)],
+        schedule: Schedule::Once(Window {
+            starts_at: DAY_START,
+            ends_at: DAY_START + Duration::from_hours(2),
+        }),
+        created_by: "admin".to_owned(),
+        created_at: DAY_START,
+        ended_at: Some(DAY_START + Duration::from_hours(1)),
     }
 }
 

@@ -45,6 +45,7 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
         Change::PutRow(Box::new(samples::row(1))),
         Change::PutChannel(Box::new(samples::channel(1))),
         Change::PutRoute(Box::new(samples::route(1))),
+        Change::PutSilence(Box::new(samples::silence(1))),
         Change::PutStatusPage(Box::new(samples::status_page(1))),
         Change::PutPost(samples::status_page(1).id, Box::new(samples::post(1))),
         Change::PutPost(samples::status_page(1).id, Box::new(samples::post(2))),
@@ -69,6 +70,8 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert_eq!(state.channels[&channel.id], channel);
     let route = samples::route(1);
     assert_eq!(state.routes[&route.id], route);
+    let silence = samples::silence(1);
+    assert_eq!(state.silences[&silence.id], silence);
     let page = samples::status_page(1);
     assert_eq!(state.status_pages[&page.id], page);
     assert_eq!(state.posts[&(page.id, 2)], samples::post(2));
@@ -89,6 +92,7 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
         Change::RemoveRow(1),
         Change::RemoveChannel(channel.id),
         Change::RemoveRoute(route.id),
+        Change::RemoveSilence(silence.id),
         Change::RemovePost(page.id, 1),
         Change::RemoveStatusPage(page.id),
         Change::RemoveRegion(samples::region(1)),
@@ -103,7 +107,7 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert_eq!(state.monitors.len(), 1);
     assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
-    assert!(state.status_pages.is_empty());
+    assert!(state.silences.is_empty() && state.status_pages.is_empty());
     assert_eq!(
         state.posts.len(),
         1,
