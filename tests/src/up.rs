@@ -33,10 +33,12 @@ impl Options {
     /// As the README says.
     #[must_use]
     pub fn new() -> Self {
+        let owners = std::env::var("VIGILMON_TEST_OWNERS");
+        let owners = owners.map(|owners| ("VIGILMON_OWNERS".to_owned(), owners));
         Self {
             program: "vigilmon".to_owned(),
             arguments: vec![],
-            environment: vec![],
+            environment: owners.into_iter().collect(),
             within: vec![],
             is_embedded: std::env::var("VIGILMON_TEST_STORE").as_deref() != Ok("postgres"),
         }

@@ -159,13 +159,9 @@ impl Scene {
 
 /// As the README says, with a mail server.
 pub(crate) fn options(mail: &MailServer) -> Options {
-    let options = Options::new()
+    Options::new()
         .env("VIGILMON_SMTP_URL", &mail.url())
-        .env("VIGILMON_SMTP_FROM", "vigilmon@example.com");
-    match std::env::var("VIGILMON_TEST_OWNERS") {
-        Ok(owners) => options.env("VIGILMON_OWNERS", &owners),
-        Err(_) => options,
-    }
+        .env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
 }
 
 /// What a URL is called in messages: without its scheme.
