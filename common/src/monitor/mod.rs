@@ -14,12 +14,14 @@ use crate::problem::InvalidWord;
 use crate::quorum::{Policy, Quorum};
 use crate::time::Time;
 
+mod destination;
 pub mod draft;
 mod fields;
 mod kind;
 mod meaning;
 mod status_set;
 
+pub use destination::MovedSecrets;
 pub use draft::{Known, MonitorDraft};
 pub use fields::fields;
 pub(crate) use fields::{labels_field, notify_field};

@@ -3,11 +3,14 @@
 //! Drafts and secrets are read here, as for single objects: a secret that equals the stored one
 //! is no change, and none is ever answered.
 
+use std::collections::BTreeMap;
+
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::monitor::MovedSecrets;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::plural::counted;
@@ -16,6 +19,7 @@ use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::{self, heartbeat_to_wire};
 use vigilmon_proto::convert::monitor::{draft_over, monitor_to_wire};
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
+use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::convert::status_page::{self, status_page_to_wire};
 use vigilmon_proto::limits::PAGE_BYTES;
 use vigilmon_proto::v1;
@@ -23,6 +27,7 @@ use vigilmon_proto::v1::config_service_server::ConfigService;
 
 use self::format::ChangeList;
 use super::auth::Caller;
+use super::monitor::add_warning;
 use super::{Api, error};
 use crate::engine::{
     CommandError, Configuration, Object, Plan, Wanted, WantedChannel, WantedRegion,
@@ -41,9 +46,12 @@ impl ConfigService for Api {
         request: Request<v1::PlanRequest>,
     ) -> Result<Response<v1::PlanResponse>, Status> {
         let caller = Caller::editor(&request)?;
+        let is_admin = Caller::admin(&request).is_ok();
         let request = request.into_inner();
         caller.project(&request.project)?;
-        let planned = self.planned(request.configuration, request.prune).await?;
+        let planned = self
+            .planned(request.configuration, request.prune, is_admin)
+            .await?;
         let mut answer = v1::PlanResponse {
             etag: planned.on.etag.clone(),
             ..v1::PlanResponse::default()
@@ -53,6 +61,7 @@ impl ConfigService for Api {
                 answer.unchanged = count(plan.unchanged);
                 answer.steps = self.plan_steps(&planned.on, &plan);
                 answer.unheard = planned.unheard;
+                add_warnings(&mut answer.steps, &planned.moved);
             }
             Err(problems) => answer.problems = problems_to_wire(&problems),
         }
@@ -67,7 +76,9 @@ impl ConfigService for Api {
         let admin = Caller::admin(&request);
         let request = request.into_inner();
         caller.project(&request.project)?;
-        let planned = self.planned(request.configuration, request.prune).await?;
+        let planned = self
+            .planned(request.configuration, request.prune, admin.is_ok())
+            .await?;
         if !request.etag.is_empty() && request.etag != planned.on.etag {
             return Err(error::status(CommandError::Conflict {
                 object: Object::Configuration,
@@ -79,12 +90,13 @@ impl ConfigService for Api {
             // As with the calls that keep regions; those that stay as they are ask for nothing.
             admin?;
         }
-        let answer = v1::ApplyResponse {
+        let mut answer = v1::ApplyResponse {
             unchanged: count(plan.unchanged),
             steps: self.plan_steps(&planned.on, &plan),
             secrets: planned.made,
             unheard: planned.unheard,
         };
+        add_warnings(&mut answer.steps, &planned.moved);
         let applied = self.engine.apply(caller.actor(), plan).await;
         applied.map_err(error::status)?;
         Ok(Response::new(answer))
@@ -111,6 +123,23 @@ struct Planned {
     made: Vec<v1::MadeSecret>,
     /// What nobody hears of any more once it is carried out.
     unheard: Option<v1::Unheard>,
+    /// The monitors whose stored secrets an admin sends to a new destination.
+    moved: BTreeMap<Name, MovedSecrets>,
+}
+
+/// Adds a warning to the step of each monitor in `moved`.
+fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecrets>) {
+    for step in steps
+        .iter_mut()
+        .filter(|step| step.object == Object::Monitor.as_str())
+    {
+        if let Some(moved) = Name::parse(&step.name)
+            .ok()
+            .and_then(|name| moved.get(&name))
+        {
+            add_warning(&mut step.advice, moved);
+        }
+    }
 }
 
 impl Api {
@@ -123,6 +152,7 @@ impl Api {
         &self,
         wire: Option<v1::Configuration>,
         prune: Option<v1::Prune>,
+        is_admin: bool,
     ) -> Result<Planned, Status> {
         let wire = wire.ok_or_else(|| error::absent("configuration"))?;
         let api = self.clone();
@@ -133,9 +163,11 @@ impl Api {
                 on: &on,
                 problems: Problems::none(),
                 made: Vec::new(),
+                is_admin,
+                moved: BTreeMap::new(),
             };
             let wanted = reading.wanted(wire, prune);
-            let (problems, made) = (reading.problems, reading.made);
+            let (problems, made, moved) = (reading.problems, reading.made, reading.moved);
             let plan = api
                 .engine
                 .plan(&on, &wanted, problems, &|| token::for_pings(&api.key).1);
@@ -148,6 +180,7 @@ impl Api {
                 plan,
                 made,
                 unheard,
+                moved,
             }
         });
         work.await
@@ -161,6 +194,9 @@ struct Reading<'a> {
     on: &'a Configuration,
     problems: Problems,
     made: Vec<v1::MadeSecret>,
+    /// Only an admin may send stored secrets to a new destination.
+    is_admin: bool,
+    moved: BTreeMap<Name, MovedSecrets>,
 }
 
 impl Reading<'_> {
@@ -194,6 +230,15 @@ impl Reading<'_> {
             let mut below = Problems::none();
             let stored = stored.map(|stored| &stored.spec);
             let draft = draft_over(&monitor.name, &spec, stored, &mut below);
+            if let Some(stored) = stored
+                && let Some(moved) = moved_secrets(stored, &spec, &draft)
+            {
+                if self.is_admin {
+                    self.moved.insert(stored.name.clone(), moved);
+                } else {
+                    below.extend(moved.problems());
+                }
+            }
             self.problems
                 .extend_below(&format!("monitors[{index}]"), below);
             wanted.monitors.push(draft);

@@ -5,13 +5,17 @@ use std::sync::Arc;
 
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use tokio::sync::oneshot;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::decide::View;
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::{Monitor, MonitorSpec};
-use vigilmon_proto::convert::monitor::{draft_from_wire, edited, monitor_to_wire, state_to_wire};
+use vigilmon_common::monitor::{Monitor, MonitorSpec, MovedSecrets};
+use vigilmon_proto::convert::monitor::{
+    draft_from_wire, edited, edited_masked, monitor_to_wire, state_to_wire,
+};
 use vigilmon_proto::convert::outcome::outcome_to_wire;
+use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::convert::{duration, timestamp};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::monitor_service_server::MonitorService;
@@ -89,19 +93,38 @@ impl MonitorService for Api {
         request: Request<v1::UpdateMonitorRequest>,
     ) -> Result<Response<v1::Monitor>, Status> {
         let caller = Caller::editor(&request)?;
+        let is_admin = Caller::admin(&request).is_ok();
         let request = request.into_inner();
         let project = caller.project(&request.project)?;
         let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
         let stored = self.monitor_of(&request.r#ref)?;
         let mask = request.update_mask.unwrap_or_default().paths;
         let (id, version) = (stored.id.to_string(), etag(&given.etag));
-        let edit = move |stored: &MonitorSpec| edited(stored, &given, &mask);
+        let (report_moved, mut moved) = oneshot::channel();
+        // Checked inside the edit, so that a concurrent update cannot add a secret unnoticed.
+        let edit = move |stored: &MonitorSpec| {
+            let draft = edited(stored, &given, &mask)?;
+            if let Some(moved) =
+                moved_secrets(stored, &edited_masked(stored, &given, &mask), &draft)
+            {
+                if !is_admin {
+                    return Err(moved.problems());
+                }
+                // Fails only if the client has disconnected.
+                let _ = report_moved.send(moved);
+            }
+            Ok(draft)
+        };
         let saved = self
             .engine
             .update_monitor(caller.actor(), &id, version, edit)
             .await;
         let monitor = saved.map_err(error::status)?;
-        self.shown_after(Some(&stored), &monitor, project).await
+        let mut response = self.shown_after(Some(&stored), &monitor, project).await?;
+        if let Ok(moved) = moved.try_recv() {
+            add_warning(&mut response.get_mut().advice, &moved);
+        }
+        Ok(response)
     }
 
     async fn delete_monitor(
@@ -237,6 +260,14 @@ impl Api {
         let ids: Vec<MonitorId> = of.iter().map(|monitor| monitor.id).collect();
         self.engine.views(Some(&ids)).await.map_err(error::status)
     }
+}
+
+/// Adds the warning about moved secrets to the `advice` field of a response.
+pub(super) fn add_warning(advice: &mut String, moved: &MovedSecrets) {
+    if !advice.is_empty() {
+        advice.push_str("; also, ");
+    }
+    advice.push_str(&moved.warning());
 }
 
 fn row_to_wire(row: &CheckRow) -> v1::CheckRow {

@@ -78,14 +78,39 @@ pub fn edited(
     mask: &[String],
 ) -> Result<MonitorDraft, Problems> {
     let mut problems = Problems::none();
-    let before = open_to_wire(stored);
+    let (name, spec) = merged(open_to_wire(stored), given, mask, &mut problems);
+    let draft = draft_over(&name, &spec, Some(stored), &mut problems);
+    problems.or(draft)
+}
+
+/// The specification that [`edited`] produces, with `…` for each secret that `given` does not supply.
+#[must_use]
+pub fn edited_masked(
+    stored: &MonitorSpec,
+    given: &v1::Monitor,
+    mask: &[String],
+) -> v1::MonitorSpec {
+    let before = v1::Monitor {
+        spec: Some(spec_to_edit(stored)),
+        ..v1::Monitor::default()
+    };
+    // `edited` reports an invalid mask.
+    merged(before, given, mask, &mut Problems::none()).1
+}
+
+/// The name and specification after applying an update mask.
+fn merged(
+    before: v1::Monitor,
+    given: &v1::Monitor,
+    mask: &[String],
+    problems: &mut Problems,
+) -> (String, v1::MonitorSpec) {
     let paths = mask::paths(mask, &given.name, given.spec.is_some());
-    let after = mask::merge("vigilmon.v1.Monitor", &before, given, &paths, &mut problems);
+    let after = mask::merge("vigilmon.v1.Monitor", &before, given, &paths, problems);
     let name = text(&after.name).unwrap_or(before.name);
     let mut spec = after.spec.unwrap_or_default();
     spec.kind = spec.kind.or(before.spec.and_then(|spec| spec.kind));
-    let draft = draft_over(&name, &spec, Some(stored), &mut problems);
-    problems.or(draft)
+    (name, spec)
 }
 
 /// A stored monitor as somebody would give it, secrets and all.

@@ -18,9 +18,11 @@ use crate::v1::monitor_spec::Kind as WireKind;
 use crate::{store, v1};
 
 mod check;
+mod moved;
 
 pub use check::kind_to_wire;
 pub(super) use check::kind_to_wire_masked;
+pub use moved::moved_secrets;
 
 /// What stands in place of a secret.
 pub const MASK: &str = "…";

@@ -37,7 +37,10 @@ fn a_secret_is_used_and_never_shown() {
         hit.headers
     );
 
-    target.behave(Behaviour::status(503));
+    target.behave(Behaviour {
+        body: format!("rejected {CANARY}-password, {CANARY}%2Dquery and {CANARY}-header"),
+        ..Behaviour::status(503)
+    });
     let opened = scene.wait_for("incident.opened", "site");
     let commands: [&[&str]; 9] = [
         &["monitor", "list"],
@@ -53,6 +56,8 @@ fn a_secret_is_used_and_never_shown() {
     for command in commands {
         clean(&command.join(" "), &scene.cli.ok(command));
     }
+    let results = scene.cli.ok(&["monitor", "results", "site", "-o", "json"]);
+    assert!(results.contains("rejected …, … and …"), "{results}");
     for message in scene.receiver.messages(HOOK) {
         clean("a webhook", &String::from_utf8_lossy(&message.raw));
     }
@@ -62,6 +67,20 @@ fn a_secret_is_used_and_never_shown() {
     clean("the log", &scene.up.process().log());
     scene.up.stop();
     clean_folder(&scene.up.data(), CANARY);
+}
+
+#[test]
+fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
+    let scene = Scene::start();
+    let (old, new) = (Target::start(), Target::start());
+    scene.watch("site", &old.url(), &["--bearer", CANARY]);
+    let moved = scene
+        .cli
+        .run(&["monitor", "edit", "site", "--http", &new.url()]);
+    assert_eq!(moved.code, 0, "{}", moved.err);
+    let warning = "the port changes, and the stored secrets (bearer)";
+    assert!(moved.err.contains(warning), "{}", moved.err);
+    clean("the warning", &moved.err);
 }
 
 #[test]

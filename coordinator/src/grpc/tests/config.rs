@@ -280,3 +280,56 @@ async fn agents_get_what_was_applied_at_once() {
     assert!(nothing.steps.is_empty(), "no monitor has that label");
     scene.stop().await;
 }
+
+#[tokio::test]
+async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
+    let scene = Scene::start().await;
+    let mut admin = client(&scene);
+    let with = |url: &str, bearer: &str| {
+        let mut configuration = whole();
+        let spec = configuration.monitors[1].spec.as_mut().unwrap();
+        spec.kind = Some(v1::monitor_spec::Kind::Http(v1::HttpSpec {
+            url: url.to_owned(),
+            bearer: bearer.to_owned(),
+            ..v1::HttpSpec::default()
+        }));
+        configuration
+    };
+    admin
+        .apply(apply(with("https://example.com/", "hunter2")))
+        .await
+        .unwrap();
+    let editor = NewApiToken {
+        role: Role::Editor,
+        ..NewApiToken::admin("edits")
+    };
+    let by = Actor::coordinator();
+    let (_, editor) = scene.engine.create_api_token(by, editor).await.unwrap();
+    let mut editor = ConfigServiceClient::new(scene.with_token(&editor));
+
+    let moved = with("https://other.example/", "…");
+    let planned = editor.plan(plan(moved.clone())).await.unwrap().into_inner();
+    assert_eq!(planned.problems[0].field, "monitors[1].http.bearer");
+    let rejected = editor.apply(apply(moved.clone())).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    assert_eq!(
+        scene.engine.monitor("web").unwrap().spec.kind.host(),
+        "example.com"
+    );
+    for allowed in [
+        with("https://example.com/v2", "…"),
+        with("https://example.org/", "hunter2"),
+    ] {
+        editor.apply(apply(allowed)).await.unwrap();
+    }
+
+    let planned = admin.plan(plan(moved.clone())).await.unwrap().into_inner();
+    let applied = admin.apply(apply(moved)).await.unwrap().into_inner();
+    for steps in [planned.steps, applied.steps] {
+        assert!(
+            steps[0].advice.contains("stored secrets (bearer)"),
+            "{steps:?}"
+        );
+    }
+    scene.stop().await;
+}

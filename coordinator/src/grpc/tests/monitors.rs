@@ -11,6 +11,8 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
 use super::scene::{FakeAgent, Scene, down};
 use super::{api, create, get};
+use crate::engine::{Actor, NewApiToken};
+use crate::store::Role;
 
 #[tokio::test]
 async fn a_monitor_is_saved_shown_changed_and_removed() {
@@ -379,5 +381,66 @@ async fn a_region_that_may_not_reach_the_target_says_so_in_place_of_a_vote() {
     let reason = region.reason.clone().unwrap();
     assert_eq!(reason.code, "address_denied");
     assert!(reason.text.contains("--allow-net"), "{reason:?}");
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
+    let scene = Scene::start().await;
+    let _agent = scene.agent("us-east").await;
+    let mut admin = MonitorServiceClient::new(scene.authorized());
+    let editor = NewApiToken {
+        role: Role::Editor,
+        ..NewApiToken::admin("edits")
+    };
+    let by = Actor::coordinator();
+    let (_, editor) = scene.engine.create_api_token(by, editor).await.unwrap();
+    let mut editor = MonitorServiceClient::new(scene.with_token(&editor));
+    let spec = |url: &str| {
+        let mut spec = api(url);
+        if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
+            http.bearer = "hunter2".to_owned();
+        }
+        spec
+    };
+    let update = |url: &str, fields: &[&str]| v1::UpdateMonitorRequest {
+        project: String::new(),
+        r#ref: "api".to_owned(),
+        monitor: create("api", spec(url)).monitor,
+        update_mask: Some(prost_types::FieldMask {
+            paths: fields
+                .iter()
+                .map(|field| format!("spec.http.{field}"))
+                .collect(),
+        }),
+    };
+    admin
+        .create_monitor(create("api", spec("https://example.com/")))
+        .await
+        .unwrap();
+
+    let moved = update("https://other.example/", &["url"]);
+    let rejected = editor.update_monitor(moved.clone()).await.unwrap_err();
+    let violations = rejected.get_details_bad_request().unwrap().field_violations;
+    assert_eq!(violations[0].field, "http.bearer");
+    assert_eq!(
+        scene.engine.monitor("api").unwrap().spec.kind.host(),
+        "example.com"
+    );
+    for allowed in [
+        update("https://example.com/v2", &["url"]),
+        update("https://example.org/", &["url", "bearer"]),
+    ] {
+        let saved = editor.update_monitor(allowed).await.unwrap().into_inner();
+        assert!(!saved.advice.contains("secrets"), "{}", saved.advice);
+    }
+
+    let saved = admin.update_monitor(moved).await.unwrap().into_inner();
+    assert_eq!(saved.target, "https://other.example/");
+    assert!(
+        saved.advice.contains("stored secrets (bearer)"),
+        "{}",
+        saved.advice
+    );
     scene.stop().await;
 }

@@ -19,10 +19,10 @@ use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::NAME_MAX;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::monitor::{draft_over, spec_to_edit};
+use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
 
-use self::moved::refuse_moved_secrets;
 use super::layout::{self, KEYWORD};
 use super::path;
 use crate::engine::{CheckTarget, CommandError};
@@ -34,8 +34,6 @@ use crate::http::pages::form_page::{
 use crate::http::pages::guard::Editor;
 use crate::http::pages::{Pages, Wanted, failed, no, see_other};
 use crate::web_sessions::SignedIn;
-
-mod moved;
 
 /// What a monitor is called that is tried before it has a name.
 const UNNAMED: &str = "check";
@@ -299,10 +297,11 @@ async fn take(
         name => name,
     };
     let kept = source.as_ref().map(|source| &source.monitor().spec);
-    if let Some(kept) = kept {
-        refuse_moved_secrets(&spec, kept, &mut problems);
-    }
     let draft = draft_over(name, &spec, kept, &mut problems);
+    // This applies to admins too: a form can be tried or saved before any warning is seen.
+    if let Some(moved) = kept.and_then(|kept| moved_secrets(kept, &spec, &draft)) {
+        problems.extend(moved.problems());
+    }
     if let Err(found) = engine.check_draft(&draft) {
         add_new(&mut problems, found);
     }
