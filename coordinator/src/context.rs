@@ -44,10 +44,33 @@ pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String
     match read(&data.join(FILE)) {
         Ok(former) if engine.api_token(&former.token).is_some() => Ok(former.token),
         _ => {
-            let made = engine.create_api_token(Actor::coordinator(), NewApiToken::admin(FILE));
-            Ok(made.await?.1)
+            let label = unused_label(engine);
+            let new = NewApiToken::admin(&label);
+            let (_, secret) = engine.create_api_token(Actor::coordinator(), new).await?;
+            if label != FILE {
+                tracing::warn!(
+                    label,
+                    "created a new admin token for {FILE}; the previous one is still valid, so \
+                     revoke it with `vigilmon token revoke` unless it is in use"
+                );
+            }
+            Ok(secret)
         }
     }
+}
+
+/// The first of `context.toml`, `context.toml-2`, ... that no valid token has, so that
+/// `token revoke` and the audit log can distinguish the tokens.
+fn unused_label(engine: &Handle) -> String {
+    let mut valid = engine.directory().read().api_tokens();
+    valid.retain(|token| engine.api_token_of(&token.digest).is_some());
+    let mut label = FILE.to_owned();
+    let mut number = 1;
+    while valid.iter().any(|t| t.label.eq_ignore_ascii_case(&label)) {
+        number += 1;
+        label = format!("{FILE}-{number}");
+    }
+    label
 }
 
 /// Writes the file unless it says the same; `keys` is the folder of the authority.

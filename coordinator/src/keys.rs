@@ -11,6 +11,8 @@ use crate::store::postgres::DatabaseUrl;
 use crate::tls::{Authority, CA_FILE, CA_KEY_FILE};
 
 pub(crate) const FILES: [&str; 3] = [secret::FILE, CA_FILE, CA_KEY_FILE];
+/// The gRPC server certificate in the data directory. Every start writes it, and a restore does not.
+const SERVER_FILE: &str = "server.pem";
 
 pub(crate) struct Keys {
     pub(crate) secret: SecretKey,
@@ -41,6 +43,29 @@ impl Keys {
             authority: Authority::open(&folder)?,
             folder,
         })
+    }
+
+    /// The keys in a data directory that already contains a store.
+    ///
+    /// A new CA locks out every agent, so it is created only if the directory shows no sign of an
+    /// earlier one, as after a restore without the CA files.
+    pub(crate) fn reopen(data: &Path) -> anyhow::Result<Self> {
+        let is_missing = |name| matches!(data.join(name).try_exists(), Ok(false));
+        if is_missing(CA_KEY_FILE) {
+            anyhow::ensure!(
+                is_missing(SERVER_FILE) && is_missing(CA_FILE),
+                "the CA key {} is missing, and a new CA would lock out every agent; restore \
+                 ca.pem and ca.key, or specify their directory with --keys. To create a new CA \
+                 anyway, delete {SERVER_FILE} and any ca.pem from the data directory, and then \
+                 give the new ca.pem to every agent and CLI client",
+                data.join(CA_KEY_FILE).display()
+            );
+            tracing::warn!(
+                ca_file = %data.join(CA_FILE).display(),
+                "creating a new CA; agents and CLI clients cannot connect until they have the new ca.pem"
+            );
+        }
+        Self::open(data)
     }
 
     /// The keys of a folder that has all of them; nothing is made.

@@ -54,6 +54,9 @@ pub struct Flags {
     /// Directory with secret.key, ca.pem and ca.key [default: the data directory]
     #[arg(long, value_name = "DIR", env = "VIGILMON_KEYS")]
     pub keys: Option<PathBuf>,
+    /// If the history store is missing, start with an empty history instead of failing
+    #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_ALLOW_MISSING_HISTORY")]
+    pub allow_missing_history: bool,
     /// gRPC address that other coordinators use to reach this one [default: the --grpc address;
     /// for 0.0.0.0 or ::, the local IP address of the database connection]
     #[arg(long, value_name = "HOST:PORT", env = "VIGILMON_ADVERTISE")]
@@ -188,6 +191,8 @@ pub struct Options {
     pub store: Option<DatabaseUrl>,
     /// The folder of the keys; `None`: the data folder.
     pub keys: Option<PathBuf>,
+    /// Whether a missing embedded history store is replaced with an empty one.
+    pub allow_missing_history: bool,
     /// Where other coordinators reach this one, if the operator says so.
     pub advertise: Option<String>,
     /// Where HTTP is served.

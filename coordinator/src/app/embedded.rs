@@ -16,21 +16,21 @@ use super::term::Term;
 use crate::context;
 use crate::grpc::Coordinators;
 use crate::keys::Keys;
-use crate::store::{self, DataDir};
+use crate::store::{self, DataDir, OpenError, Stores};
 
 /// Starts its one term, and then the servers.
 pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyhow::Result<Term> {
     process.folder.check_embedded()?;
+    let has_stores = DataDir::has_stores(process.folder.path());
     let keys = match &process.options.keys {
         // New keys would open no secret, and no agent would trust them.
-        Some(folder) if DataDir::has_stores(process.folder.path()) => Keys::required(folder)?,
+        Some(folder) if has_stores => Keys::required(folder)?,
+        None if has_stores => Keys::reopen(process.folder.path())?,
         _ => Keys::open(process.keys_folder())?,
     };
     let since = process.clock.now();
     let epoch = Epoch::new(since, random::bytes());
-    let stores = store::open(&process.folder, epoch, Arc::new(keys.secret.clone()))
-        .await?
-        .stores;
+    let stores = open_stores(process, epoch, &keys).await?;
     let term = Term::new(Arc::clone(process), stores);
     let engine = term.start(&keys, None).await?;
     let token = context::token(process.folder.path(), &engine).await?;
@@ -44,6 +44,16 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     process.serve_grpc(listeners.grpc, &keys)?;
     process.serve_http(listeners.http, listeners.metrics)?;
     Ok(term)
+}
+
+async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Stores, OpenError> {
+    let (data, seal) = (&process.folder, Arc::new(keys.secret.clone()));
+    let opened = if process.options.allow_missing_history {
+        store::open_allowing_missing_history(data, epoch, seal).await?
+    } else {
+        store::open(data, epoch, seal).await?
+    };
+    Ok(opened.stores)
 }
 
 /// Runs until the process stops or a part fails.

@@ -68,6 +68,7 @@ pub(super) fn check(
         data: data.map_or_else(|| PathBuf::from(DATA_DEFAULT), |given| given.value),
         store: store.unwrap_or_default(),
         keys: keys.map(|given| given.value),
+        allow_missing_history: flags.allow_missing_history,
         advertise,
         http,
         grpc,

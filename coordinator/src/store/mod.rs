@@ -62,7 +62,7 @@ pub use history::{
     HistoryNo, HistoryRecord, KeptMessage, PendingId, PendingRecord, RefusalRecord, RegionResult,
     ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
-pub use open::{OpenError, Opened, open};
+pub use open::{OpenError, Opened, open, open_allowing_missing_history};
 pub use record::{Plain, Seal, SealError};
 
 /// The name of [`DiskState`] in the first release.

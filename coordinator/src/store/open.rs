@@ -9,13 +9,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use vigilmon_common::fleet::system;
 use vigilmon_common::id::Epoch;
+use vigilmon_common::outcome::ReasonCode::OwnDowntime;
 
 use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
 use super::error::Cause;
 use super::owner::caught;
 use super::record::Seal;
+use super::record::state::restored;
 use super::sled_state;
 use super::{DiskState, Entry, State, StateStore, StoreError, Stores};
 
@@ -37,7 +40,7 @@ pub enum OpenError {
         cause: String,
     },
     /// A store is damaged.
-    #[error("the {store} store in {} is corrupt: {cause}; {}", .folder.display(), remedy(.data, .backup.as_deref()))]
+    #[error("the {store} store in {} is corrupt: {cause}; {}", .folder.display(), remedy(.store, .data, .backup.as_deref()))]
     Damaged {
         /// `state` or `history`.
         store: &'static str,
@@ -50,6 +53,14 @@ pub enum OpenError {
         /// The newest backup that was found.
         backup: Option<PathBuf>,
     },
+    /// The state is intact, but the history that it refers to does not exist.
+    #[error("the history store {} is missing; put it back, or start the coordinator once with \
+         --allow-missing-history to keep the configuration and open incidents and continue with \
+         an empty history", .folder.display())]
+    HistoryMissing {
+        /// Where the history store is expected.
+        folder: PathBuf,
+    },
     /// The state holds a record that this version cannot read.
     #[error(
         "{0}; run the version that wrote it or a newer one, with the secret.key that was in use \
@@ -58,16 +69,23 @@ pub enum OpenError {
     Unreadable(StoreError),
 }
 
-fn remedy(data: &Path, backup: Option<&Path>) -> String {
+fn remedy(store: &str, data: &Path, backup: Option<&Path>) -> String {
     let data = data.display();
     let newest = match backup {
         Some(backup) => format!("the newest backup is {}", backup.display()),
         None => "no backup was found".to_owned(),
     };
+    let keep_state = match store {
+        "history" => {
+            ". To keep the current state and discard only the history, move the history \
+             directory elsewhere and start the coordinator once with --allow-missing-history"
+        }
+        _ => "",
+    };
     format!(
         "{newest}. To recover, rename {data} and run `vigilmon-coordinator restore FILE --data \
          {data} --keys DIR`, where DIR is the renamed directory. Alternatively, replace it with \
-         a copy made while the coordinator was stopped, or start with an empty directory"
+         a copy made while the coordinator was stopped, or start with an empty directory{keep_state}"
     )
 }
 
@@ -113,6 +131,37 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
     }
     .map_err(of_state)?;
     opened
+}
+
+/// Like [`open`], but replaces a missing history with an empty one. The state is then rewritten as
+/// a restore would write it, with `fresh` as its epoch. An existing history is never discarded.
+///
+/// # Errors
+/// The same as [`open`], except for [`OpenError::HistoryMissing`].
+pub async fn open_allowing_missing_history(
+    data: &DataDir,
+    fresh: Epoch,
+    seal: Arc<dyn Seal>,
+) -> Result<Opened, OpenError> {
+    match open(data, fresh, Arc::clone(&seal)).await {
+        Err(OpenError::HistoryMissing { .. }) => {}
+        opened => return opened,
+    }
+    let at = data.state();
+    let failed = |error: StoreError| refused(data, "state", &at, &Cause::new(error));
+    let (store, state, _) = open_state(data, Arc::clone(&seal)).await?;
+    let entries = store.export().await.map_err(failed)?;
+    store.close().await.map_err(failed)?;
+    drop(store);
+    let reported_until = system::last_recovery(state.incidents.values(), OwnDowntime);
+    let writes = restored(entries, fresh, None, reported_until).into_iter();
+    let records = writes.filter_map(|(key, value)| Some((key, value?)));
+    replace(&at, records.collect()).map_err(|cause| refused(data, "state", &at, &cause))?;
+    tracing::warn!(
+        directory = %data.history().display(),
+        "the history store is missing; starting with an empty history"
+    );
+    open(data, fresh, seal).await
 }
 
 /// Opens the state; one with values that are larger than they may be now is written anew first. All
@@ -162,7 +211,14 @@ async fn open_history(
 ) -> Result<Opened, OpenError> {
     let at = data.history();
     let of_history = |cause: Cause| refused(data, "history", &at, &cause);
-    if !at.exists() {
+    let durables = state.heartbeat_durables.values();
+    let pinged = durables.map(|d| d.seq).fold(state.pinged, u64::max);
+    if !at.try_exists().map_err(|error| of_history(error.into()))? {
+        // A new or restored state refers to no history yet.
+        if state.applied.0 > 0 || pinged > 0 {
+            let _ = state_store.close().await;
+            return Err(OpenError::HistoryMissing { folder: at });
+        }
         make(&at, DiskHistory::create).map_err(of_history)?;
     }
     let committed = state_store.committed();
@@ -175,8 +231,6 @@ async fn open_history(
     let witnessed = history.witnessed(state.epoch).map_err(of_history)?;
     let stores = Stores::new(Arc::new(state_store), Arc::new(history));
     let (last, applied) = (stores.history.last(), state.applied);
-    let durables = state.heartbeat_durables.values();
-    let pinged = durables.map(|d| d.seq).fold(state.pinged, u64::max);
     let last_ping = stores.history.last_ping();
     let lost = if witnessed > state.commit {
         let (last, had) = (state.commit.0, witnessed.0);

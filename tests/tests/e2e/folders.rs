@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use vigilmon_tests::disk::SmallDisk;
 use vigilmon_tests::process::Process;
-use vigilmon_tests::target::Target;
+use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up, launch_in};
 use vigilmon_tests::wait;
 
@@ -166,6 +166,72 @@ fn what_was_there_is_there_again_after_a_power_cut() {
         before, after,
         "also the token of the context is still valid"
     );
+}
+
+#[test]
+fn a_missing_ca_is_replaced_only_on_request() {
+    let mut up = Up::start(&Options::new());
+    up.stop();
+    let data = up.data();
+    let original = fs::read(data.join("ca.pem")).unwrap();
+    for name in ["ca.key", "ca.pem"] {
+        fs::remove_file(data.join(name)).unwrap();
+        let key = text(&data.join("ca.key"));
+        let named = [key.as_str(), "delete server.pem"];
+        fails(launch_in(up.folder(), &Options::new()), &named);
+        assert!(!data.join("ca.key").exists());
+    }
+
+    // A restore without the CA files leaves the directory in this state, too.
+    fs::remove_file(data.join("server.pem")).unwrap();
+    up.start_again(&Options::new());
+    assert_ne!(fs::read(data.join("ca.pem")).unwrap(), original);
+    let log = up.process().log();
+    assert!(log.contains("creating a new CA"), "{log}");
+    up.cli().ok(&["monitor", "list"]);
+}
+
+#[test]
+fn monitoring_continues_after_the_history_is_lost() {
+    let mut up = Up::start(&Options::new());
+    let (cli, target) = (up.cli(), Target::start());
+    let add = ["monitor", "add", "site", "--http", &target.url()];
+    cli.ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
+    let wait_for_status = |status: &str| {
+        wait::until_a_command_says("the monitor has the expected status", SOON, || {
+            cli.json(&["monitor", "show", "site"])["status"] == status
+        });
+    };
+    wait_for_status("up");
+    up.stop();
+    fs::remove_dir_all(up.data().join("history")).unwrap();
+    let flag = "--allow-missing-history";
+    fails(launch_in(up.folder(), &Options::new()), &[flag]);
+
+    target.behave(Behaviour::status(503));
+    up.start_again(&Options::new().args(&[flag]));
+    wait_for_status("down");
+    assert!(!cli.rows(&["monitor", "results", "site"]).is_empty());
+    up.stop();
+    up.start_again(&Options::new());
+    assert_eq!(cli.rows(&["monitor", "list"]).len(), 1);
+}
+
+#[test]
+fn a_lost_context_file_gets_a_token_with_a_distinct_label() {
+    let mut up = Up::start(&Options::new());
+    for _ in 0..2 {
+        up.stop();
+        fs::remove_file(up.data().join("context.toml")).unwrap();
+        up.start_again(&Options::new());
+    }
+    let cli = up.cli();
+    cli.ok(&["token", "revoke", "context.toml"]);
+    cli.ok(&["token", "revoke", "context.toml-2"]);
+    let mut valid = cli.rows(&["token", "list"]);
+    valid.retain(|token| token["state"] != "revoked");
+    assert_eq!(valid.len(), 1, "{valid:?}");
+    assert_eq!(valid[0]["name"], "context.toml-3");
 }
 
 /// It ends by itself, not well, and says which of these is in the way.

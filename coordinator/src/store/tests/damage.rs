@@ -3,13 +3,17 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 
 use super::bed::{files_below, open_folder, opened};
 use super::samples::{self, DAY_START};
-use crate::store::{Change, DataDir, HistoryNo, OpenError, Opened, ResultQuery, SEAL_AGE};
+use crate::store::disk_history::DiskHistory;
+use crate::store::open::{make, open_allowing_missing_history};
+use crate::store::{Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery, SEAL_AGE};
 
 const COMMITS: u64 = 20;
 
@@ -194,10 +198,62 @@ async fn a_store_that_is_gone_is_missed() {
         "{text}"
     );
     let text = refused_without("history").await;
+    assert!(text.contains("history is missing"), "{text}");
+    assert!(text.contains("--allow-missing-history"), "{text}");
+}
+
+fn replace_history_with_an_empty_one(data: &Path) {
+    let history = data.join("history");
+    fs::remove_dir_all(&history).unwrap();
+    make(&history, DiskHistory::create).unwrap();
+}
+
+fn new_epoch() -> Epoch {
+    Epoch::new(DAY_START, [0xe7; 10])
+}
+
+#[tokio::test]
+async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
+    let folder = filled().await;
+    let history = folder.path().join("history");
+    fs::remove_dir_all(&history).unwrap();
+    let (data, refused) = open_folder(folder.path()).await;
+    assert!(matches!(refused, Err(OpenError::HistoryMissing { .. })));
+    assert!(!history.exists(), "the original can still be moved back");
+
+    let reset = open_allowing_missing_history(&data, new_epoch(), Arc::new(Plain)).await;
+    let Opened { stores, state } = reset.unwrap();
+    assert_eq!(state.epoch, new_epoch());
+    assert_eq!((state.monitors.len(), state.incidents.len()), (20, 20));
+    assert_eq!((state.applied, state.pinged), (HistoryNo(0), 0));
+    let group = [samples::up(1, 1, DAY_START)];
+    let no = stores.history.append(&group).await.unwrap();
+    let applied = vec![Change::SetApplied(no)];
+    stores.state.commit(applied).await.unwrap();
+    stores.close().await.unwrap();
+
+    let again = opened(&data).await.unwrap();
+    assert_eq!(again.state.applied, HistoryNo(1));
+}
+
+#[tokio::test]
+async fn an_existing_history_is_never_discarded() {
+    let folder = filled().await;
+    let data = DataDir::open(folder.path()).unwrap();
+    let open = || open_allowing_missing_history(&data, new_epoch(), Arc::new(Plain));
+    let intact = open().await.unwrap();
+    assert_ne!(intact.state.epoch, new_epoch());
+    assert_eq!(intact.state.applied, HistoryNo(COMMITS));
+    intact.stores.close().await.unwrap();
+    drop(intact);
+
+    replace_history_with_an_empty_one(folder.path());
+    let text = open().await.err().unwrap().to_string();
     assert!(
         text.contains("it ends at result group 0, expected 20"),
         "{text}"
     );
+    assert!(text.contains("discard only the history"), "{text}");
 }
 
 #[tokio::test]
@@ -259,7 +315,7 @@ async fn a_history_that_lost_pings_is_noticed() {
         stores.state.commit(changes).await.unwrap();
         stores.close().await.unwrap();
         drop(kept);
-        fs::remove_dir_all(folder.path().join("history")).unwrap();
+        replace_history_with_an_empty_one(folder.path());
         let error = open_folder(folder.path())
             .await
             .1
