@@ -8,6 +8,7 @@
 pub mod convert;
 pub mod keys;
 pub mod limits;
+pub mod proxy;
 
 /// The protocol between agents and coordinator, and the public API.
 pub mod v1 {

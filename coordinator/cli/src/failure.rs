@@ -3,6 +3,7 @@
 use tonic::{Code, Status};
 use tonic_types::{FieldViolation, StatusExt};
 use vigilmon_proto::keys;
+use vigilmon_proto::proxy::ProxyError;
 
 /// Exit codes; scripts rely on them.
 pub(crate) mod exit {
@@ -68,6 +69,14 @@ impl Failure {
 
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
+        if let Some(error) = ProxyError::from_status(&status) {
+            let code = match error.code() {
+                401 | 403 => exit::DENIED,
+                413 => exit::FAILED,
+                _ => exit::UNREACHABLE,
+            };
+            return Self::new(code, error.to_string(), error.hint());
+        }
         let details = status.get_error_details();
         let hint = details
             .error_info()
@@ -129,9 +138,55 @@ fn flag(field: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::convert::Infallible;
+    use std::future::{Ready, ready};
+    use std::task::{Context, Poll};
+
+    use tonic::codegen::{Service, http};
     use tonic_types::{ErrorDetails, FieldViolation, LocalizedMessage};
+    use vigilmon_proto::v1::GetMonitorRequest;
+    use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
     use super::*;
+
+    /// Returns this HTTP status and body for every request.
+    struct Proxy(u16, &'static str);
+
+    impl<B> Service<http::Request<B>> for Proxy {
+        type Response = http::Response<String>;
+        type Error = Infallible;
+        type Future = Ready<Result<Self::Response, Infallible>>;
+
+        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn call(&mut self, _: http::Request<B>) -> Self::Future {
+            let response = http::Response::builder().status(self.0);
+            ready(Ok(response.body(self.1.to_owned()).unwrap()))
+        }
+    }
+
+    /// Uses the real client, so that a change in tonic's messages fails this test.
+    #[tokio::test]
+    async fn an_http_error_from_a_proxy_is_reported_as_such() {
+        for (status, code, hint) in [
+            (502, exit::UNREACHABLE, "grpc_ssl_protocols"),
+            (404, exit::UNREACHABLE, "forwards gRPC"),
+            (413, exit::FAILED, "client_max_body_size"),
+            (403, exit::DENIED, "access rules"),
+        ] {
+            for body in ["<html>error</html>", ""] {
+                let mut client = MonitorServiceClient::new(Proxy(status, body));
+                let response = client.get_monitor(GetMonitorRequest::default()).await;
+                let failure = Failure::from(response.unwrap_err());
+                let expected = format!("a proxy or web server returned HTTP {status} ");
+                assert!(failure.messages[0].starts_with(&expected), "{failure:?}");
+                assert!(failure.hint.contains(hint), "{failure:?}");
+                assert_eq!(failure.code, code, "{failure:?}");
+            }
+        }
+    }
 
     #[test]
     fn every_wrong_field_is_said_by_its_flag() {

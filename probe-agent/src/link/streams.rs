@@ -8,6 +8,7 @@ use tonic::{Code, Status, Streaming};
 use vigilmon_common::id::SessionId;
 use vigilmon_common::session::messages::{Ack, CoordinatorMessage};
 use vigilmon_proto::convert::session::{ack_from_wire, coordinator_message_from_wire};
+use vigilmon_proto::proxy::ProxyError;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
@@ -201,6 +202,10 @@ impl End {
 
 impl From<Status> for End {
     fn from(status: Status) -> Self {
+        // The coordinator did not see this request, so it has not rejected the agent.
+        if let Some(error) = ProxyError::from_status(&status) {
+            return Self::because(format!("{error}; {}", error.hint()));
+        }
         // The codes that agent.proto names, and a coordinator that does not know agents at all.
         let refused = [
             Code::Unauthenticated,
@@ -276,5 +281,31 @@ async fn next<T>(inbound: &mut Streaming<T>) -> Result<T, End> {
         Ok(Some(wire)) => Ok(wire),
         Ok(None) => Err(End::because("the coordinator closed the stream")),
         Err(status) => Err(status.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_http_error_from_a_proxy_is_not_a_rejection() {
+        let page = Status::internal(
+            "protocol error: received message with invalid compression flag: 60 (valid flags are \
+             0 and 1) while receiving response with status: 502 Bad Gateway",
+        );
+        let empty =
+            Status::unimplemented("grpc-status header missing, mapped from HTTP status code 404");
+        for (status, expected) in [
+            (page, "HTTP 502 Bad Gateway"),
+            (empty, "HTTP 404 Not Found"),
+        ] {
+            let End { refused, error } = status.into();
+            assert!(!refused, "{error}");
+            assert!(
+                error.starts_with("a proxy") && error.contains(expected),
+                "{error}"
+            );
+        }
     }
 }
