@@ -50,7 +50,7 @@ pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String
             if label != FILE {
                 tracing::warn!(
                     label,
-                    "created a new admin token for {FILE}; the previous one is still valid, so \
+                    "created a new context file token; the previous one is still valid, so \
                      revoke it with `vigilmon token revoke` unless it is in use"
                 );
             }
