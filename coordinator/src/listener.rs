@@ -28,9 +28,6 @@ pub(crate) use usage::{Evictable, Slot, Usage};
 pub(crate) const BACKLOG: u32 = 4096;
 /// Out of descriptors, most likely: the next connection may find some after this.
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
-/// How long a connection must be idle before it can be evicted. This leaves a distant client time
-/// for a TLS handshake and its first request.
-const EVICT_AFTER: Duration = Duration::from_secs(1);
 /// How often a full listener looks for a connection to evict.
 const EVICT_RETRY: Duration = Duration::from_millis(50);
 
@@ -71,6 +68,15 @@ pub(crate) struct ConnectionLimit {
     idle: Arc<IdleConnections>,
     /// Counts evicted connections. `None` disables eviction.
     evictions: Option<Counter>,
+}
+
+/// How long a connection must be idle before a listener with this limit can evict it.
+///
+/// A distant client needs up to a second for a TLS handshake and its first request. In a burst, the
+/// handshakes of all connections also share the CPU, so a larger listener waits longer.
+fn evict_after(max: usize) -> Duration {
+    let handshakes = Duration::from_millis(2 * max as u64);
+    (Duration::from_secs(1) + handshakes).min(Duration::from_secs(10))
 }
 
 /// Places of connections; cheap to clone.
@@ -150,7 +156,7 @@ impl ConnectionLimit {
         let permit = match &self.evictions {
             None => free().await,
             Some(evictions) => loop {
-                if self.is_reached() && self.idle.evict(EVICT_AFTER) {
+                if self.is_reached() && self.idle.evict(evict_after(self.places.max)) {
                     evictions.inc();
                 }
                 if let Ok(permit) = timeout(EVICT_RETRY, free()).await {
@@ -224,5 +230,19 @@ mod tests {
         assert!(poll!(&mut next).is_pending(), "nobody connects");
         assert_eq!(intake.take(), Intake::Full, "it was since");
         assert_eq!(intake.take(), Intake::Open);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_listener_gives_a_burst_time_for_its_handshakes() {
+        let evictions = Counter::default();
+        let limit = ConnectionLimit::new(4096, IntakeStatus::default()).evicting(evictions.clone());
+        let mut burst = Vec::new();
+        for _ in 0..4096 {
+            burst.push(Slot::new(limit.acquire().await, Arc::clone(&limit.idle)));
+        }
+        let _ = timeout(Duration::from_secs(8), limit.acquire()).await;
+        assert_eq!(evictions.get(), 0);
+        let _ = timeout(Duration::from_secs(2), limit.acquire()).await;
+        assert_ne!(evictions.get(), 0);
     }
 }

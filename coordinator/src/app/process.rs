@@ -171,7 +171,6 @@ impl Process {
         }
         let handler = Arc::new(self.dispatcher.clone());
         let mut server = HttpServer {
-            places: budget.http,
             base: BasePath::of(&self.public_url),
             intake: self.intake.clone(),
             counters: Arc::clone(&self.counters),

@@ -22,6 +22,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::public_url::BasePath;
+use vigilmon_runtime::descriptors::ConnectionBudget;
 
 use super::ping::Pings;
 use super::routes::{Client, GivesWay, Handler, Routes};
@@ -60,11 +61,6 @@ const CONNECTION_WINDOW: u32 = 256 << 10;
 /// Most requests at once over an HTTP/2 connection, and the longest head of each.
 const STREAMS_MAX: u32 = 64;
 const STREAM_HEAD_MAX: u32 = 16 << 10;
-/// Most connections at once, however many descriptors there are; further ones wait to be accepted.
-const CONNECTIONS_MAX: u64 = 4096;
-/// Of the process's descriptors one in so many is for connections: stores, agents and notifications
-/// have the others.
-const DESCRIPTORS_SHARE: u64 = 2;
 
 /// What is behind a listener.
 pub struct HttpServer {
@@ -104,10 +100,9 @@ impl HttpServer {
     }
 
     pub(crate) fn of(handler: Arc<dyn Handler>, descriptors: u64) -> Self {
-        let places = (descriptors / DESCRIPTORS_SHARE).clamp(1, CONNECTIONS_MAX);
         Self {
             handler,
-            places: usize::try_from(places).unwrap_or(1),
+            places: ConnectionBudget::of(descriptors).http,
             base: BasePath::default(),
             intake: IntakeStatus::default(),
             counters: Arc::default(),

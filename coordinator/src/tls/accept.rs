@@ -88,6 +88,8 @@ impl LimitedListener {
 
 /// Accepts connections until `stop` and returns those whose handshake succeeded. Only handshakes
 /// are limited: the caller must limit established connections.
+///
+/// Kept for library users. The coordinator's own servers use [`LimitedListener`].
 pub fn accept(
     listener: TcpListener,
     config: Arc<ServerConfig>,
