@@ -11,6 +11,7 @@ use serde_json::Value;
 use serde_json_path::JsonPath;
 
 use super::path_guard::{self, Refused};
+use crate::redact::SentSecrets;
 
 /// Longest assertion, in bytes: a path, an operator and a value.
 pub const JSON_ASSERTION_MAX: usize = path_guard::PATH_MAX + 1024;
@@ -141,13 +142,17 @@ impl JsonAssertion {
     /// Judges a document.
     #[must_use]
     pub fn judge(&self, document: &Value) -> Held {
+        self.judge_masked(document, &SentSecrets::default())
+    }
+
+    pub(super) fn judge_masked(&self, document: &Value, secrets: &SentSecrets) -> Held {
         let nodes = self.path.query(document);
         if nodes.is_empty() {
             return Held::NothingSelected;
         }
         let failing = nodes.iter().find(|node| !self.op.holds(node, &self.value));
         match failing {
-            Some(node) => Held::Was(cut(&node.to_string())),
+            Some(node) => Held::Was(cut_masked(&node.to_string(), secrets)),
             None => Held::Yes,
         }
     }
@@ -243,10 +248,15 @@ fn operator_at(bytes: &[u8], at: usize) -> Option<(&'static str, JsonOp)> {
 }
 
 fn cut(text: &str) -> String {
-    match text.char_indices().nth(SHOWN_MAX) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
+    cut_masked(text, &SentSecrets::default())
+}
+
+fn cut_masked(text: &str, secrets: &SentSecrets) -> String {
+    let mut shown = secrets.quote(text, SHOWN_MAX);
+    if text.chars().nth(SHOWN_MAX).is_some() && !shown.ends_with('…') {
+        shown.push('…');
     }
+    shown
 }
 
 impl PartialEq for JsonAssertion {

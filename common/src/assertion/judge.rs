@@ -17,7 +17,7 @@ use crate::duration;
 use crate::monitor::http::{DegradedLatency, ExpectHeader};
 use crate::monitor::{HttpSpec, Options};
 use crate::outcome::{Outcome, Reason, ReasonCode};
-use crate::redact;
+use crate::redact::{self, SentSecrets};
 
 /// What came back.
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,7 +64,8 @@ pub enum Needed {
 /// endless, as those of radio streams are.
 #[must_use]
 pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
-    let seen = Seen::of(head);
+    let secrets = SentSecrets::default();
+    let seen = Seen::of(head, &secrets);
     let (mut keywords, mut whole) = (false, false);
     for assertion in assertions(spec) {
         match assertion {
@@ -91,7 +92,13 @@ pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
 /// Judges an answer.
 #[must_use]
 pub fn judge(spec: &HttpSpec, answer: &Answer<'_>) -> Verdict {
-    verdict(|| assertions(spec), answer, Some(answer.status))
+    judge_masked(spec, answer, &SentSecrets::default())
+}
+
+/// Like [`judge()`], but masks `secrets` in the text that the verdict quotes from the response.
+#[must_use]
+pub fn judge_masked(spec: &HttpSpec, answer: &Answer<'_>, secrets: &SentSecrets) -> Verdict {
+    verdict(|| assertions(spec), answer, Some(answer.status), secrets)
 }
 
 /// Judges how long a check took that has seen what it should, for kinds that demand nothing else.
@@ -102,7 +109,7 @@ pub fn judge_latency(options: &Options, took: Duration) -> Verdict {
         ..Answer::default()
     };
     let limits = || limits(options.max_latency, options.degraded_latency);
-    verdict(limits, &answer, None)
+    verdict(limits, &answer, None, &SentSecrets::default())
 }
 
 /// The judgement of these assertions: the first that fails is the reason.
@@ -110,8 +117,9 @@ fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
     assertions: impl Fn() -> A,
     answer: &Answer<'_>,
     status: Option<u16>,
+    secrets: &SentSecrets,
 ) -> Verdict {
-    let seen = Seen::of(answer);
+    let seen = Seen::of(answer, secrets);
     let Some(first) = assertions().find_map(|assertion| assertion.judge(&seen)) else {
         return Verdict {
             outcome: Outcome::Up,
@@ -141,14 +149,16 @@ fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
 /// An answer with what is derived from it once.
 struct Seen<'a> {
     answer: &'a Answer<'a>,
+    secrets: &'a SentSecrets,
     text: OnceCell<Cow<'a, str>>,
     json: OnceCell<Option<Value>>,
 }
 
 impl<'a> Seen<'a> {
-    fn of(answer: &'a Answer<'a>) -> Self {
+    fn of(answer: &'a Answer<'a>, secrets: &'a SentSecrets) -> Self {
         Self {
             answer,
+            secrets,
             text: OnceCell::new(),
             json: OnceCell::new(),
         }
@@ -229,7 +239,7 @@ impl Assertion<'_> {
     fn judge(&self, seen: &Seen<'_>) -> Option<Failure> {
         match self {
             Self::Status(spec) => status(spec, seen.answer),
-            Self::Header(expected) => header(expected, seen.answer),
+            Self::Header(expected) => header(expected, seen.answer, seen.secrets),
             Self::Contains(text) => contains(text, seen),
             Self::NotContains(text) => seen.text().contains(text).then(|| {
                 let said = format!("body contains `{text}`");
@@ -257,7 +267,7 @@ fn status(spec: &HttpSpec, answer: &Answer<'_>) -> Option<Failure> {
     Some(Failure::new(ReasonCode::HttpStatus, said, evidence))
 }
 
-fn header(expected: &ExpectHeader, answer: &Answer<'_>) -> Option<Failure> {
+fn header(expected: &ExpectHeader, answer: &Answer<'_>, secrets: &SentSecrets) -> Option<Failure> {
     let ExpectHeader { name, value } = expected;
     let values = || {
         let named = answer.headers.iter().filter(|(other, _)| other == name);
@@ -280,7 +290,7 @@ fn header(expected: &ExpectHeader, answer: &Answer<'_>) -> Option<Failure> {
             "got a different value".to_owned(),
         ),
         Some(seen) => {
-            let seen: String = seen.chars().take(100).collect();
+            let seen = secrets.quote(&seen, 100);
             (
                 format!("header {name} is `{seen}`, expected `{value}`"),
                 format!("got `{seen}`"),
@@ -311,7 +321,7 @@ fn contains(keyword: &str, seen: &Seen<'_>) -> Option<Failure> {
         format!("{said} (only the whitespace differs)"),
         "only the whitespace differs",
     );
-    failure.hint = white_space::hint(document, keyword);
+    failure.hint = white_space::hint(document, keyword, seen.secrets);
     Some(failure)
 }
 
@@ -326,7 +336,7 @@ fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
             "the body is not JSON",
         ));
     };
-    match assertion.judge(document) {
+    match assertion.judge_masked(document, seen.secrets) {
         Held::Yes => None,
         Held::NothingSelected => {
             let said = format!("`{text}` failed: path not found");

@@ -10,6 +10,6 @@ mod pattern;
 pub mod white_space;
 
 pub use json::{Held, InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
-pub use judge::{Answer, Needed, Verdict, judge, judge_latency, needed};
+pub use judge::{Answer, Needed, Verdict, judge, judge_latency, judge_masked, needed};
 pub use path_guard::{PATH_MAX, Refused};
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

@@ -5,6 +5,8 @@
 
 use serde_json::Value;
 
+use crate::redact::SentSecrets;
+
 /// Whether a text contains a keyword once neither has white space.
 pub(super) fn same_without(text: &str, keyword: &str) -> bool {
     let bare = |text: &str| -> String { text.chars().filter(|c| !c.is_whitespace()).collect() };
@@ -13,11 +15,13 @@ pub(super) fn same_without(text: &str, keyword: &str) -> bool {
 }
 
 /// What to write in place of a keyword that missed by white space.
-pub(super) fn hint(document: &Value, keyword: &str) -> String {
+pub(super) fn hint(document: &Value, keyword: &str, secrets: &SentSecrets) -> String {
     let pair = pair(keyword);
-    let path = pair
-        .as_ref()
-        .and_then(|(key, value)| path_to(document, key, value, "$".to_owned()));
+    let path = pair.as_ref().and_then(|(key, value)| {
+        let parent = path_to(document, key, value, "$".to_owned())?;
+        // These keys come from the response, and a masked path would not work.
+        (secrets.mask(&parent) == parent).then(|| parent + &step(key))
+    });
     match (path, pair) {
         (Some(path), Some((_, value))) => format!(
             "the keyword and the body differ in whitespace; use --json '{}' instead",
@@ -59,7 +63,7 @@ fn pair(keyword: &str) -> Option<(String, Value)> {
     object.into_iter().next()
 }
 
-/// The path to the first place where `key` has `value`. As deep as documents are parsed.
+/// The path to the first object in which `key` has `value`. As deep as documents are parsed.
 fn path_to(document: &Value, key: &str, value: &Value, path: String) -> Option<String> {
     if let Value::Array(elements) = document {
         let mut places = elements.iter().enumerate();
@@ -69,7 +73,7 @@ fn path_to(document: &Value, key: &str, value: &Value, path: String) -> Option<S
         return None;
     };
     if entries.get(key) == Some(value) {
-        return Some(path + &step(key));
+        return Some(path);
     }
     let mut entries = entries.iter();
     entries.find_map(|(name, next)| path_to(next, key, value, format!("{path}{}", step(name))))
@@ -99,12 +103,15 @@ mod tests {
             (r#"{"status" : "ok"}"#, r#"$.status == "ok""#),
             (r#""it's" : "Ana's","#, r#"$.checks[0]["it's"] == "Ana's""#),
         ] {
-            let found = suggested(&hint(&document, keyword));
+            let found = suggested(&hint(&document, keyword, &SentSecrets::default()));
             assert_eq!(found.as_deref(), Some(assertion));
             assert!(stands_for(assertion, keyword));
             assert!(!stands_for(assertion, r#""state": "ok""#));
         }
-        assert_eq!(suggested(&hint(&document, "all is well")), None);
+        assert_eq!(
+            suggested(&hint(&document, "all is well", &SentSecrets::default())),
+            None
+        );
         assert_eq!(suggested("use --json"), None);
         let of_older_agent = suggested("write --json '$.a == 1' instead");
         assert_eq!(of_older_agent.as_deref(), Some("$.a == 1"));

@@ -1,30 +1,43 @@
 //! Masks the secrets of a request where the target echoes them in its response.
 //!
-//! Masking applies to the finished report, so assertions see the real response. It recognizes
-//! escaped and truncated secrets, but not ones that the target hashes or otherwise transforms.
+//! Mask only text from the response: masking a user's text would confirm guesses of a secret. Only
+//! complete secrets are recognized, so pass the text before it is truncated.
+
+use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use url::{Position, Url};
 
-use super::is_secret_header;
-use super::unescape::{self, Layer};
+use super::{is_secret_header, push_query, unescape};
 use crate::monitor::HttpSpec;
 use crate::outcome::{Outcome, Reason};
 use crate::result::{EXCERPT_MAX, Observation};
 
-/// Fewer bytes than this often occur by coincidence. A shorter secret is masked only as a whole
-/// word, and a shorter prefix only where the text is known to be truncated.
+/// Fewer bytes than this often occur by coincidence. A shorter parameter value is masked only after
+/// its name, and any other secret only as a whole word.
 const DISTINCTIVE_MIN: usize = 4;
-/// Shorter parameter values are usually options, such as `v=1` or `format=json`. They are masked
-/// only after their name, unless that name suggests a credential.
+/// Shorter parameter values are usually options, such as `format=json`. They are masked only after
+/// their name, unless that name suggests a credential.
 const PARAMETER_MIN: usize = 6;
-/// Words that suggest a credential in a parameter name, in addition to those for header names.
-const SECRET_PARAMETER_WORDS: [&str; 6] = ["key", "sig", "pass", "pw", "pin", "code"];
+/// The parts of a parameter name that suggest a credential.
+const CREDENTIAL_WORDS: &str = "apikey auth authorization code cookie key pass passwd password pin \
+                                pw pwd secret session sig signature token";
+/// Upper estimate of the length of one escaped character, in bytes, including nested escapes.
+const ESCAPE_MAX: usize = 32;
 
 /// The secrets that one check sent.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct SentSecrets {
-    needles: Vec<Needle>,
+    needles: BTreeSet<Needle>,
+}
+
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
+struct Needle {
+    text: String,
+    /// The number of leading bytes that are a parameter's name and stay visible.
+    visible: usize,
+    whole_word: bool,
 }
 
 impl SentSecrets {
@@ -57,50 +70,73 @@ impl SentSecrets {
     /// Adds the value of a query parameter or a cookie.
     pub fn add_parameter(&mut self, name: &str, value: &str) {
         let value = value.trim_matches('"');
-        let name = name.to_ascii_lowercase();
-        let is_credential = is_secret_header(&name)
-            || SECRET_PARAMETER_WORDS
-                .iter()
-                .any(|word| name.contains(word));
-        if is_credential || value.len() >= PARAMETER_MIN {
+        let is_distinctive = value.len() >= DISTINCTIVE_MIN;
+        if value.len() >= PARAMETER_MIN || (is_distinctive && is_credential(name)) {
             self.add(value);
         } else if name.is_empty() {
-            self.add_after("", value, true);
+            self.add_after(if is_distinctive { "" } else { "?" }, value, true);
         } else {
             self.add_after(&format!("{name}="), value, true);
         }
     }
 
-    /// Masks the reason of an outcome.
+    /// Replaces each run of secret characters with `…`.
+    #[must_use]
+    pub fn mask(&self, text: &str) -> String {
+        self.mask_start(text, text.len(), false)
+    }
+
+    /// The first `characters` characters of `text`, masked.
+    #[must_use]
+    pub fn quote(&self, text: &str, characters: usize) -> String {
+        let end = text.char_indices().nth(characters);
+        self.mask_start(text, end.map_or(text.len(), |(at, _)| at), false)
+    }
+
+    /// The masked start of a body. If the body `is_partial`, its end may be the start of a secret,
+    /// and is omitted.
+    #[must_use]
+    pub fn excerpt(&self, body: &str, is_partial: bool) -> String {
+        let mut excerpt = self.mask_start(body, EXCERPT_MAX, is_partial);
+        // The mask is longer than the shortest secrets.
+        excerpt.truncate(excerpt.floor_char_boundary(EXCERPT_MAX));
+        excerpt
+    }
+
+    /// Like [`super::url`], but masked, for a URL without user info.
+    #[must_use]
+    pub fn url(&self, url: &Url) -> String {
+        let mut shown = self.mask_start(url.as_str(), url[..Position::AfterPath].len(), false);
+        if let Some(query) = url.query() {
+            shown.push('?');
+            let query = self.mask_start(&url[Position::BeforeQuery..], query.len(), false);
+            push_query(&mut shown, &query);
+        }
+        shown
+    }
+
+    /// Like [`super::url_like`], but masked.
+    #[must_use]
+    pub fn url_like(&self, text: &str) -> String {
+        let end = text.find(['?', '#']).unwrap_or(text.len());
+        super::url_like(&(self.mask_start(text, end, false) + &text[end..]))
+    }
+
+    /// Masks an entire reason, which must be untruncated and contain no text from a user.
     pub fn mask_outcome(&self, outcome: &mut Outcome) {
-        match outcome {
-            Outcome::Up => {}
-            Outcome::Degraded(reason) | Outcome::Down(reason) | Outcome::Inconclusive(reason) => {
-                reason.text = Reason::new(reason.code, self.mask(&reason.text, false)).text;
-            }
+        if let Outcome::Degraded(reason) | Outcome::Down(reason) | Outcome::Inconclusive(reason) =
+            outcome
+        {
+            reason.text = Reason::new(reason.code, self.mask(&reason.text)).text;
         }
     }
 
-    /// Masks every field that can contain text from the response.
+    /// Masks the redirects and the body, which must be untruncated, and truncates the body.
     pub fn mask_observation(&self, observation: &mut Observation) {
-        // No `..`: a new field must be classified here.
-        let Observation {
-            status_code: _,
-            address: _,
-            certificate_not_after: _,
-            body_excerpt,
-            assertions,
-            redirects,
-            hint,
-        } = observation;
-        for text in assertions.iter_mut().chain(redirects).chain([hint]) {
-            *text = self.mask(text, false);
+        observation.body_excerpt = self.excerpt(&observation.body_excerpt, false);
+        for url in &mut observation.redirects {
+            *url = self.mask(url);
         }
-        // An excerpt ends at a character boundary, up to 3 bytes before the limit.
-        let is_truncated = body_excerpt.len() + 3 >= EXCERPT_MAX;
-        *body_excerpt = self.mask(body_excerpt, is_truncated);
-        // The mask is longer than the shortest secrets.
-        body_excerpt.truncate(body_excerpt.floor_char_boundary(EXCERPT_MAX));
     }
 
     fn add_header(&mut self, name: &str, value: &str) {
@@ -139,29 +175,35 @@ impl SentSecrets {
     }
 
     fn add_after(&mut self, label: &str, secret: &str, whole_word: bool) {
-        if secret.is_empty() {
-            return;
-        }
-        // The secret may itself contain escapes, which the target or our own decoding resolves.
-        for layer in unescape::layers(format!("{label}{secret}").as_bytes()) {
-            let visible = layer.offsets.partition_point(|&at| at < label.len());
-            self.needles
-                .push(Needle::new(layer.bytes, visible, whole_word));
+        if !secret.is_empty() {
+            self.needles.insert(Needle {
+                text: format!("{label}{secret}"),
+                visible: label.len(),
+                whole_word,
+            });
         }
     }
 
-    /// Replaces each run of secret characters with `…`.
-    fn mask(&self, text: &str, is_truncated: bool) -> String {
-        if self.needles.is_empty() {
-            return text.to_owned();
+    /// Masks the first `limit` bytes of `text`. The rest is read only to recognize a secret that
+    /// starts before the limit.
+    fn mask_start(&self, text: &str, limit: usize, is_partial: bool) -> String {
+        let mut limit = text.floor_char_boundary(limit);
+        let Some(longest) = self.needles.iter().map(|needle| needle.text.len()).max() else {
+            return text[..limit].to_owned();
+        };
+        let reach = longest + ESCAPE_MAX;
+        let window = text.len().min(limit + reach * ESCAPE_MAX);
+        let layers = unescape::layers(&text.as_bytes()[..window]);
+        if is_partial && let Some(decoded) = layers.last() {
+            let safe = decoded.offsets[decoded.bytes.len().saturating_sub(reach)];
+            limit = text.floor_char_boundary(limit.min(safe));
         }
         // For each offset, the end of the longest secret that starts there.
-        let mut ends = vec![0; text.len() + 1];
-        for layer in unescape::layers(text.as_bytes()) {
-            for needle in &self.needles {
-                needle.mark(&layer, text.as_bytes(), is_truncated, &mut ends);
-            }
+        let mut ends = vec![0; window + 1];
+        for needle in &self.needles {
+            needle.mark(&layers, limit, &mut ends);
         }
+        let text = &text[..limit];
         let mut masked = String::with_capacity(text.len());
         let (mut hidden_until, mut was_hidden) = (0, false);
         for (at, character) in text.char_indices() {
@@ -186,85 +228,43 @@ impl std::fmt::Debug for SentSecrets {
     }
 }
 
-/// One spelling of a secret. The search is Knuth-Morris-Pratt, which also finds truncated
-/// occurrences and takes linear time on any response.
-struct Needle {
-    /// Never empty.
-    bytes: Vec<u8>,
-    /// The number of leading bytes that are a parameter's name and stay visible.
-    visible: usize,
-    whole_word: bool,
-    /// For each prefix, the length of its longest proper suffix that is also a prefix.
-    fallback: Vec<usize>,
-}
-
 impl Needle {
-    fn new(bytes: Vec<u8>, visible: usize, whole_word: bool) -> Self {
-        let mut needle = Self {
-            bytes,
-            visible,
-            whole_word,
-            fallback: vec![0],
-        };
-        for at in 1..needle.bytes.len() {
-            let matched = needle.advance(needle.fallback[at - 1], needle.bytes[at]);
-            needle.fallback.push(matched);
-        }
-        needle
-    }
-
-    /// The length of the match after one more byte.
-    fn advance(&self, mut matched: usize, byte: u8) -> usize {
-        while self.bytes.get(matched) != Some(&byte) {
-            if matched == 0 {
-                return 0;
-            }
-            matched = self.fallback[matched - 1];
-        }
-        matched + 1
-    }
-
-    /// Records in `ends` each range of `text` that this needle matches in `layer`.
-    fn mark(&self, layer: &Layer, text: &[u8], is_truncated: bool, ends: &mut [usize]) {
-        let is_word = |at: usize| layer.bytes.get(at).is_some_and(u8::is_ascii_alphanumeric);
-        let mut matched = 0;
-        for (last, &byte) in layer.bytes.iter().enumerate() {
-            matched = self.advance(matched, byte);
-            if matched <= self.visible {
-                continue;
-            }
-            let (first, end) = (last + 1 - matched, layer.offsets[last + 1]);
-            let end = if matched == self.bytes.len() {
-                let in_word = first.checked_sub(1).is_some_and(is_word) || is_word(last + 1);
-                (!self.whole_word || !in_word).then_some(end)
-            } else {
-                let is_distinctive = matched - self.visible >= DISTINCTIVE_MIN;
-                truncation_at(text, end)
-                    .filter(|&cut| is_distinctive || (is_truncated && cut == text.len()))
-            };
-            if let Some(end) = end {
-                let start = layer.offsets[first + self.visible];
-                ends[start] = ends[start].max(end);
+    /// Records in `ends` each occurrence that starts before `limit`.
+    fn mark(&self, layers: &[unescape::Layer], limit: usize, ends: &mut [usize]) {
+        // The secret may itself contain escapes, which the target or our own decoding resolves.
+        for spelling in unescape::layers(self.text.as_bytes()) {
+            let visible = spelling.offsets.partition_point(|&at| at < self.visible);
+            for unescape::Layer { bytes, offsets } in layers {
+                let is_word = |at: usize| bytes.get(at).is_some_and(u8::is_ascii_alphanumeric);
+                let candidates = bytes.windows(spelling.bytes.len()).enumerate();
+                for (first, candidate) in candidates.take_while(|&(at, _)| offsets[at] < limit) {
+                    let after = first + candidate.len();
+                    let in_word = || {
+                        (is_word(first) && first.checked_sub(1).is_some_and(is_word))
+                            || is_word(after)
+                    };
+                    if candidate == spelling.bytes && !(self.whole_word && in_word()) {
+                        let start = offsets[first + visible];
+                        ends[start] = ends[start].max(offsets[after]);
+                    }
+                }
             }
         }
     }
 }
 
-/// Where a value was truncated, if that was at `at` or within an escape that starts there. A
-/// truncated value ends the text, or is followed by `…` or by its closing backtick.
-fn truncation_at(text: &[u8], at: usize) -> Option<usize> {
-    const ESCAPE_MAX: usize = r"\ud83d\ude00".len();
-    let mut end = at;
-    if matches!(text.get(at), Some(b'%' | b'\\' | b'&')) {
-        let in_escape = |byte: &&u8| byte.is_ascii_alphanumeric() || b"%\\&#".contains(byte);
-        end += text[at..]
-            .iter()
-            .take(ESCAPE_MAX)
-            .take_while(in_escape)
-            .count();
+/// Whether a whole part of the name suggests a credential, as in `api_key`, `apiKey` or `PINCode`.
+fn is_credential(name: &str) -> bool {
+    let is_lower = |at: usize| name.as_bytes().get(at).is_some_and(u8::is_ascii_lowercase);
+    let mut parts = String::new();
+    for (at, character) in name.char_indices() {
+        if character.is_ascii_uppercase() && at > 0 && (is_lower(at - 1) || is_lower(at + 1)) {
+            parts.push('_');
+        }
+        parts.push(character.to_ascii_lowercase());
     }
-    let rest = &text[end..];
-    (rest.is_empty() || rest.starts_with(b"`") || rest.starts_with("…".as_bytes())).then_some(end)
+    let mut parts = parts.split(|character: char| !character.is_ascii_alphabetic());
+    parts.any(|part| CREDENTIAL_WORDS.split(' ').any(|word| word == part))
 }
 
 #[cfg(test)]

@@ -137,10 +137,10 @@ fn decoders(headers: &HeaderMap, max: usize) -> Result<Vec<Decoder>, UnknownEnco
                 "deflate" => Kind::Deflate(None),
                 // A charset in the wrong header, as some servers send it: the text is there.
                 charset if Encoding::for_label(charset.as_bytes()).is_some() => continue,
-                _ => return Err(UnknownEncoding(name.chars().take(40).collect())),
+                _ => return Err(UnknownEncoding(name.to_owned())),
             };
             if decoders.len() == DECODERS_MAX {
-                return Err(UnknownEncoding(names.chars().take(40).collect()));
+                return Err(UnknownEncoding(names.to_string()));
             }
             decoders.push(Decoder {
                 kind,

@@ -334,6 +334,7 @@ impl BodyError {
                 undecodable(text.to_owned()).into()
             }
             Self::Unknown(UnknownEncoding(name)) => {
+                let name = trace.secrets.quote(&name, 40);
                 let accepted = body::ACCEPTED;
                 undecodable(format!("unsupported content encoding `{name}`"))
                     .with_hint(format!(

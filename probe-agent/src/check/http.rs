@@ -10,7 +10,7 @@ use vigilmon_common::assertion::{self, Answer, Needed, Verdict};
 use vigilmon_common::monitor::{HttpSpec, OwnCertificates};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::plural::counted;
-use vigilmon_common::redact::{self, SentSecrets};
+use vigilmon_common::redact::SentSecrets;
 use vigilmon_common::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
@@ -31,36 +31,35 @@ pub(super) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration)
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
-    let mut cookies = Cookies::default();
+    trace.secrets = SentSecrets::of(spec);
     let spec = &*text::composed_spec(spec);
     // On the heap, since this future is large and the runner holds many.
-    let walk = Box::pin(walk(checker, spec, deadline, &mut cookies, &mut trace));
+    let walk = Box::pin(walk(checker, spec, deadline, &mut trace));
     let ran = pause::until(deadline, checker.bounds.late, walk).await;
     let took = watch.elapsed();
-    let mut checked = match trace.conclude(ran, timeout) {
+    match trace.conclude(ran, timeout) {
         Ok(page) => judged(spec, page, took, &trace).await,
         Err(checked) => *checked,
-    };
-    mask_secrets(spec, &cookies, &mut checked);
-    checked
+    }
 }
 
-/// Results are stored unencrypted and shown to viewers, so they must not contain echoed secrets.
-fn mask_secrets(spec: &HttpSpec, cookies: &Cookies, checked: &mut Checked) {
-    if checked.outcome == Outcome::Up && checked.observation.is_none() {
-        return;
+/// DNS and TLS errors name the host, which comes from the response if a redirect changed it.
+fn mask_host(mut failure: Failure, spec: &HttpSpec, hop: &Hop, secrets: &SentSecrets) -> Failure {
+    let host = hop.url.host_str().unwrap_or_default();
+    let masked = secrets.mask(host);
+    if hop.url.host() != spec.url.host()
+        && masked != host
+        && let Outcome::Down(reason) | Outcome::Inconclusive(reason) = &mut failure.outcome
+    {
+        let text = if reason.text.ends_with('…') {
+            // The reason may have been truncated within the host.
+            format!("cannot connect to {masked}")
+        } else {
+            reason.text.replace(host, &masked)
+        };
+        reason.text = Reason::new(reason.code, text).text;
     }
-    let mut secrets = SentSecrets::of(spec);
-    for (name, value) in cookies.pairs() {
-        secrets.add_parameter(
-            &String::from_utf8_lossy(name),
-            &String::from_utf8_lossy(value),
-        );
-    }
-    secrets.mask_outcome(&mut checked.outcome);
-    if let Some(observation) = &mut checked.observation {
-        secrets.mask_observation(observation);
-    }
+    failure
 }
 
 /// Follows the hops to the answer that counts.
@@ -68,12 +67,12 @@ async fn walk(
     checker: &Checker,
     spec: &HttpSpec,
     deadline: Instant,
-    cookies: &mut Cookies,
     trace: &mut Trace,
 ) -> Result<Page, Failure> {
     let mut hop = Hop::first(spec);
+    let mut cookies = Cookies::default();
     loop {
-        let page = match ask(checker, spec, &hop, cookies, deadline, trace).await {
+        let page = match ask(checker, spec, &hop, &cookies, deadline, trace).await {
             // Once: from now on nothing else is offered.
             Err(Broken::WantsHttp1) if !trace.http1_only => {
                 trace.http1_only = true;
@@ -83,12 +82,15 @@ async fn walk(
                 let text = "the server requires HTTP/1.1 but responds with HTTP/2";
                 return Err(Failure::down(ReasonCode::HttpProtocol, text));
             }
-            Err(Broken::Failed(failure)) => return Err(failure),
+            Err(Broken::Failed(failure)) => {
+                return Err(mask_host(failure, spec, &hop, &trace.secrets));
+            }
             Ok(page) => page,
         };
+        let location = location(&page.headers);
         let next = match spec.follow_redirects {
             0 => None,
-            _ => hop.after(page.status.as_u16(), location(&page.headers), spec)?,
+            _ => hop.after(page.status.as_u16(), location, spec, &trace.secrets)?,
         };
         let Some(next) = next else {
             return Ok(page);
@@ -98,7 +100,11 @@ async fn walk(
             return Err(Failure::down(ReasonCode::HttpRedirects, text));
         }
         cookies.take(&hop.url, &page.headers, SystemClock::shared().now());
-        trace.hop(redact::url(&next.url));
+        for (name, value) in cookies.pairs() {
+            let [name, value] = [name, value].map(String::from_utf8_lossy);
+            trace.secrets.add_parameter(&name, &value);
+        }
+        trace.hop(next.shown(location.unwrap_or_default(), &trace.secrets));
         hop = next;
     }
 }
@@ -211,13 +217,13 @@ fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str
 
 async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> Checked {
     let (verdict, excerpt) = if spec.reads_body() && page.body.len() > JUDGED_IN_PLACE {
-        let spec = spec.clone();
-        let judging = tokio::task::spawn_blocking(move || judge(&spec, &page, took));
+        let (spec, secrets) = (spec.clone(), trace.secrets.clone());
+        let judging = tokio::task::spawn_blocking(move || judge(&spec, &page, took, &secrets));
         judging
             .await
             .unwrap_or_else(|_| (not_judged(), String::new()))
     } else {
-        judge(spec, &page, took)
+        judge(spec, &page, took, &trace.secrets)
     };
     let observation = match verdict.outcome {
         Outcome::Up => None,
@@ -240,7 +246,7 @@ async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> C
 }
 
 /// The judgement, and of a failed answer what its body says.
-fn judge(spec: &HttpSpec, page: &Page, took: Duration) -> (Verdict, String) {
+fn judge(spec: &HttpSpec, page: &Page, took: Duration, secrets: &SentSecrets) -> (Verdict, String) {
     let body = if spec.reads_body() {
         text::of(&page.headers, &page.body)
     } else {
@@ -254,9 +260,9 @@ fn judge(spec: &HttpSpec, page: &Page, took: Duration) -> (Verdict, String) {
         truncated: page.truncated,
         took,
     };
-    let verdict = assertion::judge(spec, &answer);
+    let verdict = assertion::judge_masked(spec, &answer, secrets);
     let excerpt = if verdict.outcome.is_down() {
-        text::excerpt(&page.headers, &page.body)
+        text::excerpt(&page.headers, &page.body, page.truncated, secrets)
     } else {
         String::new()
     };
@@ -273,5 +279,29 @@ fn not_judged() -> Verdict {
         outcome: Outcome::Inconclusive(reason),
         assertions: Vec::new(),
         hint: String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_common::monitor::HttpDraft;
+
+    use super::*;
+    use crate::check::tests::support;
+
+    #[test]
+    fn only_a_host_from_a_redirect_is_masked() {
+        let url = "http://canary.example/?key=canary";
+        let kind = support::spec(url, HttpDraft::default()).kind;
+        let spec = kind.http().unwrap();
+        let failure =
+            |host| Failure::down(ReasonCode::DnsNxdomain, format!("{host} does not exist"));
+        let masked = |host| {
+            let mut hop = Hop::first(spec);
+            hop.url.set_host(Some(host)).unwrap();
+            mask_host(failure(host), spec, &hop, &SentSecrets::of(spec))
+        };
+        assert_eq!(masked("canary.example"), failure("canary.example"));
+        assert_eq!(masked("canary.test"), failure("….test"));
     }
 }

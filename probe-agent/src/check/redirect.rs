@@ -10,7 +10,7 @@ use std::fmt::Write;
 use url::Url;
 use vigilmon_common::monitor::HttpSpec;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::redact;
+use vigilmon_common::redact::SentSecrets;
 
 use super::failure::Failure;
 
@@ -47,6 +47,7 @@ impl Hop {
         status: u16,
         location: Option<&[u8]>,
         spec: &HttpSpec,
+        secrets: &SentSecrets,
     ) -> Result<Option<Self>, Failure> {
         let Some(location) = location.filter(|_| is_one(status)) else {
             return Ok(None);
@@ -56,7 +57,7 @@ impl Hop {
             303 => self.method == "HEAD",
             _ => true,
         };
-        let url = self.target(&as_ascii(location))?;
+        let url = self.target(&as_ascii(location), secrets)?;
         let with_credentials = self.with_credentials && url.origin() == spec.url.origin();
         Ok(Some(Self {
             url,
@@ -70,9 +71,18 @@ impl Hop {
         }))
     }
 
-    fn target(&self, location: &str) -> Result<Url, Failure> {
+    /// The URL of this hop, as reported. `location` is the header that led to it.
+    pub(super) fn shown(&self, location: &[u8], secrets: &SentSecrets) -> String {
+        // The fragment is not reported, but a secret that contains `#` continues there.
+        let location = as_ascii(location);
+        let mut url = self.url.clone();
+        url.set_fragment(location.split_once('#').map(|(_, fragment)| fragment));
+        secrets.url(&url)
+    }
+
+    fn target(&self, location: &str, secrets: &SentSecrets) -> Result<Url, Failure> {
         let nowhere = || {
-            let text = format!("invalid redirect location `{}`", redact::url_like(location));
+            let text = format!("invalid redirect location `{}`", secrets.url_like(location));
             Failure::down(ReasonCode::HttpRedirects, text)
         };
         let mut url = self.url.join(location).map_err(|_| nowhere())?;

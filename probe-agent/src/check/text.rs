@@ -12,7 +12,7 @@ use http::header::{CONTENT_TYPE, HeaderMap};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use vigilmon_common::assertion::{JsonAssertion, Pattern};
 use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::result::EXCERPT_MAX;
+use vigilmon_common::redact::SentSecrets;
 
 /// How far browsers look into a page for its charset, in bytes.
 const DECLARED_WITHIN: usize = 1024;
@@ -30,18 +30,20 @@ pub(super) fn of<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
     }
 }
 
-/// The beginning of a body, for people.
-pub(super) fn excerpt(headers: &HeaderMap, body: &[u8]) -> String {
-    /// No charset needs more bytes for a character than this times those of UTF-8.
-    const WIDEST: usize = 4;
-    let beginning = &body[..body.len().min(WIDEST * EXCERPT_MAX)];
-    let mut text = decoded(headers, beginning).into_owned();
-    let mut end = text.len().min(EXCERPT_MAX);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.truncate(end);
-    text
+/// The start of a body, with secrets masked. `is_partial` means that it was not read to its end.
+pub(super) fn excerpt(
+    headers: &HeaderMap,
+    body: &[u8],
+    is_partial: bool,
+    secrets: &SentSecrets,
+) -> String {
+    /// Limits the work of decoding, but leaves room for a long secret that starts in the excerpt.
+    const DECODED_MAX: usize = 64 * 1024;
+    let start = &body[..body.len().min(DECODED_MAX)];
+    secrets.excerpt(
+        &decoded(headers, start),
+        is_partial || start.len() < body.len(),
+    )
 }
 
 /// The monitor with the texts that it seeks composed, as those of bodies are.

@@ -9,6 +9,7 @@ use vigilmon_common::assertion::Verdict;
 use vigilmon_common::certificate::Validity;
 use vigilmon_common::duration;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_common::redact::SentSecrets;
 use vigilmon_common::result::{Observation, Phases};
 use vigilmon_runtime::clock::Stopwatch;
 
@@ -44,6 +45,8 @@ pub(super) struct Trace {
     pub(super) redirects: Vec<String>,
     /// Whether a server wanted HTTP/1.1; then nothing else is offered for the rest of the check.
     pub(super) http1_only: bool,
+    /// The secrets of all hops, to be masked wherever a result quotes the response.
+    pub(super) secrets: SentSecrets,
 }
 
 impl Trace {
@@ -59,6 +62,7 @@ impl Trace {
             status: None,
             redirects: Vec::new(),
             http1_only: false,
+            secrets: SentSecrets::default(),
         }
     }
 
@@ -93,6 +97,7 @@ impl Trace {
             redirects,
             validity: self.validity,
             http1_only: self.http1_only,
+            secrets: std::mem::take(&mut self.secrets),
             ..Self::begin()
         };
     }

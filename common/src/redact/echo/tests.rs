@@ -13,12 +13,7 @@ fn sent(query: &str, headers: &[&str]) -> SentSecrets {
 }
 
 fn excerpt(secrets: &SentSecrets, body: &str) -> String {
-    let mut observation = Observation {
-        body_excerpt: body[..body.floor_char_boundary(EXCERPT_MAX)].to_owned(),
-        ..Observation::default()
-    };
-    secrets.mask_observation(&mut observation);
-    observation.body_excerpt
+    secrets.excerpt(body, false)
 }
 
 const HEADER: &str = "X-Api-Key: Zq/7 \"é&😀";
@@ -56,8 +51,8 @@ fn a_secret_is_masked_wherever_the_excerpt_truncates_it() {
 
 #[test]
 fn query_values_are_masked_as_sent_and_as_decoded() {
-    let secrets = sent("id=a%2Bb%3Dcd&pin=42&QUJDREVGR0hJSg==", &[]);
-    let body = "a%2Bb%3Dcd, a+b=cd, 42 of 1420, QUJDREVGR0hJSg==.";
+    let secrets = sent("id=a%2Bb%3Dcd&pin=4242&QUJDREVGR0hJSg==", &[]);
+    let body = "a%2Bb%3Dcd, a+b=cd, 4242 of 1420, QUJDREVGR0hJSg==.";
     assert_eq!(excerpt(&secrets, body), "…, …, … of 1420, ….");
 }
 
@@ -84,6 +79,58 @@ fn parts_of_secret_headers_are_masked() {
 fn overlapping_secrets_are_masked_together() {
     let secrets = sent("a=abcdef12&b=ef123456&c=xxxxxy", &[]);
     assert_eq!(excerpt(&secrets, "(abcdef123456) xxxxxxy"), "(…) x…");
+}
+
+#[test]
+fn a_partial_body_does_not_end_with_the_start_of_a_secret() {
+    let secrets = sent("", &[HEADER]);
+    for spelling in SPELLINGS {
+        for (kept, _) in spelling.char_indices() {
+            let body = format!("{}{}", ".".repeat(100), &spelling[..kept]);
+            let masked = secrets.excerpt(&body, true);
+            assert!(masked.starts_with('.'), "{masked}");
+            assert_eq!(masked.trim_start_matches('.'), "");
+        }
+    }
+}
+
+#[test]
+fn a_prefix_of_a_secret_is_not_masked() {
+    let text = "`canary` canary… canary";
+    assert_eq!(sent("key=canary-query", &[]).mask(text), text);
+}
+
+#[test]
+fn only_whole_parts_of_a_name_suggest_a_credential() {
+    for name in "ping bypass design keyword zipcode author".split(' ') {
+        let masked = sent(&format!("{name}=true"), &[]).mask(&format!("true, {name}=true"));
+        assert_eq!(masked, format!("true, {name}=…"));
+    }
+    let names = "password passwd pwd signature APIKEY api_key x-sig a.pin myKey userPIN SMSCode";
+    for name in names.split(' ') {
+        let masked = sent(&format!("{name}=1234"), &[]).mask("1234");
+        assert_eq!(masked, "…", "{name}");
+    }
+}
+
+#[test]
+fn very_short_values_are_masked_only_after_their_name() {
+    let secrets = sent("0&ping=1&code=500&pin=42", &[]);
+    let masked = secrets.mask("500 from 127.0.0.1, 42 times: /?0&code=500&pin=42");
+    assert_eq!(masked, "500 from 127.0.0.1, 42 times: /?…&code=…&pin=…");
+}
+
+#[test]
+fn url_delimiters_in_a_secret_do_not_expose_its_start() {
+    for secret in ["canary==", "canary?1", "canary#1", "canary=1&2"] {
+        let secrets = sent("", &[&format!("X-Api-Key: {secret}")]);
+        for start in ["https://a.example/", "https://a.example/?"] {
+            let text = format!("{start}{secret}");
+            for shown in [secrets.url(&text.parse().unwrap()), secrets.url_like(&text)] {
+                assert!(!shown.contains("canary"), "{shown}");
+            }
+        }
+    }
 }
 
 proptest! {

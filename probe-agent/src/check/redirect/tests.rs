@@ -15,7 +15,12 @@ fn spec() -> HttpSpec {
 
 fn after(status: u16, location: &str) -> Option<Hop> {
     let spec = spec();
-    let hop = Hop::first(&spec).after(status, Some(location.as_bytes()), &spec);
+    let hop = Hop::first(&spec).after(
+        status,
+        Some(location.as_bytes()),
+        &spec,
+        &SentSecrets::default(),
+    );
     hop.unwrap()
 }
 
@@ -39,7 +44,7 @@ fn a_location_asks_for_the_bytes_that_it_names() {
         (b"/\xff\x00\"<>", "/%FF%00%22%3C%3E"),
         (b"/100%|a^b`{c}[d]", "/100%|a^b%60%7Bc%7D[d]"),
     ] {
-        let hop = Hop::first(&spec).after(302, Some(location), &spec);
+        let hop = Hop::first(&spec).after(302, Some(location), &spec, &SentSecrets::default());
         let url = hop.unwrap().unwrap().url;
         assert_eq!(&url[url::Position::BeforePath..], path);
         assert!(http::Uri::try_from(path).is_ok(), "{path} can be asked for");
@@ -58,7 +63,10 @@ fn only_redirects_that_say_where_are_followed() {
         assert_eq!(after(status, "/z"), None, "{status}");
     }
     let spec = spec();
-    assert_eq!(Hop::first(&spec).after(302, None, &spec), Ok(None));
+    assert_eq!(
+        Hop::first(&spec).after(302, None, &spec, &SentSecrets::default()),
+        Ok(None)
+    );
 }
 
 #[test]
@@ -79,7 +87,12 @@ fn credentials_do_not_leave_the_origin_and_do_not_come_back() {
     }
     let away = after(307, "https://b.example/").unwrap();
     let back = away
-        .after(307, Some(b"https://a.example/"), &spec)
+        .after(
+            307,
+            Some(b"https://a.example/"),
+            &spec,
+            &SentSecrets::default(),
+        )
         .unwrap()
         .unwrap();
     assert!(!back.with_credentials);

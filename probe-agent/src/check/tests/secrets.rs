@@ -2,6 +2,7 @@
 
 use vigilmon_common::monitor::HttpDraft;
 use vigilmon_common::outcome::Outcome;
+use vigilmon_common::result::EXCERPT_MAX;
 
 use super::support::*;
 
@@ -82,4 +83,50 @@ async fn a_session_cookie_from_a_redirect_is_masked() {
         get(address).await.observation.unwrap().body_excerpt,
         "sid=…"
     );
+}
+
+#[tokio::test]
+async fn a_keyword_is_reported_verbatim_even_if_it_matches_a_secret() {
+    let token = token();
+    let (address, _) = answer(response("200 OK", &[], b"nothing"));
+    for keyword in [&token[..8], &token] {
+        let checked = check(&format!("http://{address}/"), with_token(contains(keyword))).await;
+        assert_eq!(
+            down(&checked).1,
+            format!("body does not contain `{keyword}`")
+        );
+        let line = format!("contains {keyword}: failed, not found in the body");
+        assert_eq!(checked.observation.unwrap().assertions[1], line);
+    }
+}
+
+#[tokio::test]
+async fn query_values_do_not_change_the_wording_of_a_result() {
+    let (address, _) = answer(response("500 Oops", &[], b"500 from 127.0.0.1"));
+    let url = format!("http://{address}/?ping=1&code=500&check=status&q=Server");
+    let checked = check(&url, HttpDraft::default()).await;
+    assert_eq!(down(&checked).1, "500 Internal Server Error");
+    let observation = checked.observation.unwrap();
+    assert_eq!(observation.assertions, ["status 2xx: failed, got 500"]);
+    assert_eq!(observation.body_excerpt, "500 from 127.0.0.1");
+}
+
+#[tokio::test]
+async fn a_secret_across_the_end_of_the_excerpt_is_masked() {
+    let padding = ".".repeat(EXCERPT_MAX - 8);
+    let body = format!("{padding}{} and more", token());
+    let (address, _) = answer(response("500 Oops", &[], body.as_bytes()));
+    let url = format!("http://{address}/");
+    let checked = check(&url, with_token(HttpDraft::default())).await;
+    assert_eq!(checked.observation.unwrap().body_excerpt, padding + "…");
+}
+
+#[tokio::test]
+async fn a_hint_does_not_suggest_a_path_that_contains_a_secret() {
+    let body = format!(r#"{{"{}":{{"a": 1}}}}"#, token());
+    let (address, _) = answer(response("200 OK", &[], body.as_bytes()));
+    let url = format!("http://{address}/");
+    let checked = check(&url, with_token(contains(r#""a":1"#))).await;
+    let hint = checked.observation.unwrap().hint;
+    assert!(hint.ends_with("use --json, which ignores it"), "{hint}");
 }

@@ -1,6 +1,7 @@
 use http::HeaderValue;
 use proptest::prelude::*;
 use vigilmon_common::monitor::HttpDraft;
+use vigilmon_common::result::EXCERPT_MAX;
 
 use super::*;
 use crate::check::tests::support::{self, list};
@@ -126,7 +127,12 @@ fn an_excerpt_is_bounded_and_cut_between_characters() {
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
         .collect();
-    let excerpt = excerpt(&typed("text/plain; charset=utf-16le"), &wide);
+    let excerpt = excerpt(
+        &typed("text/plain; charset=utf-16le"),
+        &wide,
+        false,
+        &SentSecrets::default(),
+    );
     assert!("ä€".repeat(2000).starts_with(&excerpt), "{excerpt}");
     assert!((EXCERPT_MAX - 3..=EXCERPT_MAX).contains(&excerpt.len()));
 }
@@ -143,6 +149,6 @@ proptest! {
         let whole = [page.as_bytes(), &bytes].concat();
         let body = &whole[cut.min(whole.len())..];
         let _ = of(&headers, body);
-        prop_assert!(excerpt(&headers, body).len() <= EXCERPT_MAX);
+        prop_assert!(excerpt(&headers, body, false, &SentSecrets::default()).len() <= EXCERPT_MAX);
     }
 }
