@@ -11,8 +11,7 @@ use url::{Position, Url};
 
 use super::{is_secret_header, push_query, unescape};
 use crate::monitor::HttpSpec;
-use crate::outcome::{Outcome, Reason};
-use crate::result::{EXCERPT_MAX, Observation};
+use crate::result::EXCERPT_MAX;
 
 /// Fewer bytes than this often occur by coincidence. A shorter parameter value is masked only after
 /// its name, and any other secret only as a whole word.
@@ -120,23 +119,6 @@ impl SentSecrets {
     pub fn url_like(&self, text: &str) -> String {
         let end = text.find(['?', '#']).unwrap_or(text.len());
         super::url_like(&(self.mask_start(text, end, false) + &text[end..]))
-    }
-
-    /// Masks an entire reason, which must be untruncated and contain no text from a user.
-    pub fn mask_outcome(&self, outcome: &mut Outcome) {
-        if let Outcome::Degraded(reason) | Outcome::Down(reason) | Outcome::Inconclusive(reason) =
-            outcome
-        {
-            reason.text = Reason::new(reason.code, self.mask(&reason.text)).text;
-        }
-    }
-
-    /// Masks the redirects and the body, which must be untruncated, and truncates the body.
-    pub fn mask_observation(&self, observation: &mut Observation) {
-        observation.body_excerpt = self.excerpt(&observation.body_excerpt, false);
-        for url in &mut observation.redirects {
-            *url = self.mask(url);
-        }
     }
 
     fn add_header(&mut self, name: &str, value: &str) {
