@@ -18,6 +18,8 @@ from litestar import Litestar, Response, get
 from litestar.datastructures import State
 from litestar.status_codes import HTTP_200_OK, HTTP_503_SERVICE_UNAVAILABLE
 from redis.asyncio import Redis
+from redis.asyncio.retry import Retry
+from redis.backoff import NoBackoff
 
 from jobs import scheduled
 
@@ -36,6 +38,8 @@ async def connections(app: Litestar) -> AsyncIterator[None]:
         os.environ["REDIS_URL"],
         socket_timeout=CHECK_TIMEOUT,
         socket_connect_timeout=CHECK_TIMEOUT,
+        # After Redis restarts, the first command on each pooled connection fails.
+        retry=Retry(NoBackoff(), 1),
     )
     app.state.pool = pool
     app.state.redis = redis
