@@ -24,6 +24,8 @@ use crate::options::Options;
 use crate::web_sessions::{self, Permissions, WebSessions};
 
 mod alive;
+mod database_outage;
+mod disk;
 mod election;
 mod embedded;
 mod listeners;
@@ -78,8 +80,8 @@ impl Coordinator {
             let process = Arc::new(process);
             let run = match process.options.store.clone() {
                 None => {
-                    let term = embedded::start(&process, listeners).await?;
-                    embedded::run(Arc::clone(&process), term).boxed()
+                    let started = embedded::start(&process, listeners).await?;
+                    embedded::run(Arc::clone(&process), started).boxed()
                 }
                 Some(url) => {
                     process.folder.check_copied()?;

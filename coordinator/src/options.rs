@@ -12,7 +12,9 @@ use ipnet::IpNet;
 use url::Url;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::redact::Secret;
+use vigilmon_common::storage::disk::MinFree;
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 
@@ -57,6 +59,13 @@ pub struct Flags {
     /// If the history store is missing, start with an empty history instead of failing
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_ALLOW_MISSING_HISTORY")]
     pub allow_missing_history: bool,
+    /// Open a system incident when the embedded store's disk has less free space than this, such
+    /// as 10% or 20GB; 0 disables the check [default: 10%]
+    #[arg(long, value_name = "AMOUNT", env = "VIGILMON_MIN_FREE_SPACE")]
+    pub min_free_space: Option<String>,
+    /// How long PostgreSQL must be unavailable before channels are notified [default: 1m]
+    #[arg(long, value_name = "DURATION", env = "VIGILMON_STORE_ALERT_AFTER")]
+    pub store_alert_after: Option<String>,
     /// gRPC address that other coordinators use to reach this one [default: the --grpc address;
     /// for 0.0.0.0 or ::, the local IP address of the database connection]
     #[arg(long, value_name = "HOST:PORT", env = "VIGILMON_ADVERTISE")]
@@ -88,6 +97,27 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub allow_net: Vec<String>,
+    /// HTTP proxy for notifications other than email, such as http://user:password@host:3128
+    /// [default: none]
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "VIGILMON_PROXY",
+        hide_env_values = true
+    )]
+    pub proxy: Option<String>,
+    /// Domains, IP addresses and CIDR ranges that bypass the proxy, or * for all [default: none]
+    #[arg(
+        long,
+        value_name = "HOST",
+        env = "VIGILMON_NO_PROXY",
+        value_delimiter = ','
+    )]
+    pub no_proxy: Vec<String>,
+    /// Let the proxy resolve the hostnames of channels; it must then block internal addresses
+    /// itself [default: false]
+    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_PROXY_REMOTE_DNS")]
+    pub proxy_remote_dns: Option<bool>,
     /// SMTP server URL, such as smtp://host:25?tls=none or smtps://user:password@host
     #[arg(
         long,
@@ -193,6 +223,10 @@ pub struct Options {
     pub keys: Option<PathBuf>,
     /// Whether a missing embedded history store is replaced with an empty one.
     pub allow_missing_history: bool,
+    /// The free disk space below which a system incident opens.
+    pub min_free_space: MinFree,
+    /// How long PostgreSQL must be unavailable before channels are notified.
+    pub store_alert_after: Duration,
     /// Where other coordinators reach this one, if the operator says so.
     pub advertise: Option<String>,
     /// Where HTTP is served.
@@ -217,6 +251,8 @@ pub struct Options {
     pub display_names: Vec<(Region, String)>,
     /// Networks that may be reached beyond the public ones.
     pub allow_net: Vec<IpNet>,
+    /// The outbound proxy for HTTP channels and the alive URL.
+    pub proxy: ProxySettings,
     /// The mail relay.
     pub smtp: Option<Smtp>,
     /// The watcher outside.

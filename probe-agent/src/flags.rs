@@ -42,6 +42,23 @@ pub struct Flags {
     /// File that contains the agent token; alternatively, set VIGILMON_AGENT_TOKEN to the token
     #[arg(long, env = "VIGILMON_AGENT_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
+    /// HTTP proxy for the connection to the coordinator, such as http://user:password@host:3128;
+    /// checks never use it [default: none]
+    #[arg(
+        long,
+        env = "VIGILMON_PROXY",
+        value_name = "URL",
+        hide_env_values = true
+    )]
+    pub proxy: Option<String>,
+    /// Domains, IP addresses and CIDR ranges that bypass the proxy, or * for all [default: none]
+    #[arg(
+        long,
+        env = "VIGILMON_NO_PROXY",
+        value_name = "HOST",
+        value_delimiter = ','
+    )]
+    pub no_proxy: Vec<String>,
     /// Allow checks of this private or loopback address range; repeatable [default: none]
     #[arg(
         long,

@@ -15,7 +15,7 @@ use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
 use vigilmon_runtime::terminal::{complain, misused};
-use vigilmon_runtime::{service, settings};
+use vigilmon_runtime::{proxy, service, settings};
 
 fn main() -> ExitCode {
     let flags = Flags::parse();
@@ -74,6 +74,7 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
         })?),
         None => None,
     };
+    proxy::log_settings(plan.options.coordinators.proxy(), "coordinator connection");
     let agent = Agent::start(plan.options, SystemClock::shared(), &supervisor)?;
     if let Some(listener) = listener {
         http::open(listener, &agent, &supervisor);

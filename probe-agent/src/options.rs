@@ -4,6 +4,7 @@ use url::{Host, Url};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::monitor::HostPort;
 use vigilmon_common::name::{Name, Region};
+use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
 
@@ -28,9 +29,12 @@ pub struct Options {
     pub references: Vec<HostPort>,
 }
 
-/// The addresses of one or more coordinators.
+/// The addresses of one or more coordinators, and the proxy that leads to them.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Coordinators(Vec<Url>);
+pub struct Coordinators {
+    urls: Vec<Url>,
+    proxy: ProxySettings,
+}
 
 /// An address that cannot be a coordinator's; the message says what would be one.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -60,11 +64,26 @@ impl Coordinators {
         if urls.is_empty() {
             return Err(InvalidCoordinator::None);
         }
-        Ok(Self(urls))
+        Ok(Self {
+            urls,
+            proxy: ProxySettings::default(),
+        })
+    }
+
+    /// Sets the proxy for connections to the coordinators. Checks never use it.
+    #[must_use]
+    pub fn with_proxy(self, proxy: ProxySettings) -> Self {
+        Self { proxy, ..self }
+    }
+
+    /// The proxy settings.
+    #[must_use]
+    pub const fn proxy(&self) -> &ProxySettings {
+        &self.proxy
     }
 
     pub(crate) fn as_slice(&self) -> &[Url] {
-        &self.0
+        &self.urls
     }
 }
 

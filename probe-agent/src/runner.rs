@@ -21,7 +21,7 @@ use tracing::{info, warn};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::schedule::{self, Scheduler};
 use vigilmon_common::session::agent::{self, AgentEnd};
-use vigilmon_common::session::messages::{CoordinatorMessage, Leave};
+use vigilmon_common::session::messages::{CoordinatorMessage, Leave, Welcome};
 use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Supervisor;
 
@@ -92,6 +92,8 @@ pub(crate) struct Runner<P> {
     report: mpsc::Sender<Event>,
     stopping: Option<Duration>,
     warnings: Warnings,
+    /// The system time minus the coordinator's latest timestamp, when that arrived.
+    clock_lead_millis: i64,
 }
 
 /// What the runner waited for.
@@ -130,6 +132,7 @@ impl<P: Probe> Runner<P> {
             report,
             stopping: None,
             warnings: Warnings::default(),
+            clock_lead_millis: 0,
         }
     }
 
@@ -216,6 +219,7 @@ impl<P: Probe> Runner<P> {
             }
             Happened::Received(message) if of_session => {
                 self.note(&message);
+                self.compare_clocks(&message);
                 self.session(agent::Input::Received(*message));
             }
             Happened::Ended { refused, error } if of_session => self.lost(refused, &error),
@@ -250,6 +254,15 @@ impl<P: Probe> Runner<P> {
                 info!(reason = ?why, window_ms, coordinator, "coordinator is closing the session");
             }
             _ => {}
+        }
+    }
+
+    fn compare_clocks(&mut self, message: &CoordinatorMessage) {
+        if let CoordinatorMessage::Welcome(Welcome { clock, .. })
+        | CoordinatorMessage::Pulse { clock } = message
+        {
+            let ours = self.clock.system_time().as_millis();
+            self.clock_lead_millis = ours.saturating_sub(clock.as_millis());
         }
     }
 
@@ -297,7 +310,8 @@ impl<P: Probe> Runner<P> {
         };
         let waited = self.clock.now().monotonic.saturating_sub(since);
         let checks_ended = self.underway.is_empty() || waited >= CHECKS_END_WITHIN;
-        let settled = !self.session.is_connected() || self.session.unacked() == 0;
+        // Buffered results exist only in memory, so wait for a reconnection if one is possible.
+        let settled = self.session.unacked() == 0 || self.status.borrow().left.is_some();
         waited >= STOP_WITHIN || (checks_ended && settled)
     }
 

@@ -20,6 +20,11 @@ impl AgentClock {
         Self { clock, base }
     }
 
+    /// The system time, which can step. It is used only to report clock skew.
+    pub(crate) fn system_time(&self) -> Time {
+        self.clock.now()
+    }
+
     pub(crate) fn now(&self) -> Now {
         let monotonic = self.clock.monotonic();
         Now {

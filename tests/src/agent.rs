@@ -105,6 +105,29 @@ impl Agent {
         }
     }
 
+    /// Starts a second process with the same name and token.
+    #[must_use]
+    pub fn duplicate(&self) -> Self {
+        let folder = TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
+        let process = launch(
+            folder.path(),
+            &self.grpc,
+            &self.authority,
+            &self.region,
+            &self.token,
+            &self.environment,
+        );
+        Self {
+            process,
+            folder,
+            token: self.token.clone(),
+            grpc: self.grpc.clone(),
+            authority: self.authority.clone(),
+            region: self.region.clone(),
+            environment: self.environment.clone(),
+        }
+    }
+
     /// The process itself.
     pub fn process(&mut self) -> &mut Process {
         &mut self.process

@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -74,13 +74,20 @@ impl SmallDisk {
         }
     }
 
+    /// Occupies this many bytes.
+    pub fn occupy(&self, bytes: u64) {
+        let mut filler = File::create(self.outside(FILLER)).expect("the filler can be created");
+        io::copy(&mut io::repeat(0).take(bytes), &mut filler).expect("the disk has room");
+    }
+
     /// Makes room again.
     pub fn make_room(&self) {
         fs::remove_file(self.outside(FILLER)).expect("the filler is there");
     }
 
     /// The path by which this process reaches a file of it.
-    fn outside(&self, name: &str) -> PathBuf {
+    #[must_use]
+    pub fn outside(&self, name: &str) -> PathBuf {
         let inside = self
             .mounted
             .strip_prefix("/")

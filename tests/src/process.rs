@@ -24,7 +24,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Starts from a program; its environment is this process's without `VIGILMON_*`.
+    /// Starts from a program; its environment is this process's without `VIGILMON_*` and `*_PROXY`.
     pub fn new(program: impl Into<PathBuf>) -> Self {
         let program = program.into();
         Self {
@@ -90,10 +90,13 @@ impl Plan {
             .args(&self.arguments)
             .stdin(Stdio::null());
         for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("VIGILMON_") {
+            let upper = name.to_string_lossy().to_ascii_uppercase();
+            if upper.starts_with("VIGILMON_") || upper.ends_with("_PROXY") {
                 command.env_remove(name);
             }
         }
+        // The disk of a test machine may be almost full.
+        command.env("VIGILMON_MIN_FREE_SPACE", "0");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         if let Some(folder) = &self.folder {
             command.current_dir(folder);

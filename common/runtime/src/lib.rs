@@ -6,6 +6,7 @@ pub mod clock;
 pub mod descriptors;
 pub mod fault;
 pub mod files;
+pub mod proxy;
 pub mod random;
 pub mod service;
 pub mod settings;

@@ -57,7 +57,7 @@ pub enum AgentStatus {
     Connected,
     /// Assigned, without a session since then.
     Lost(Time),
-    /// No longer assigned; counts until its successor's first conclusive result.
+    /// No longer assigned; counts until its successor's first vote.
     Unassigned,
     /// Revoked: counts no more, from now on.
     Revoked,

@@ -14,6 +14,7 @@ impl MonitorState {
         }
         if self.activity == Activity::Active {
             let window = self.rules.window();
+            self.supersede_absent(now);
             self.voters
                 .retain(|voter| voter.assigned || voter.counts(now, window));
             self.end_rounds(now);

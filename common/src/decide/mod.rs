@@ -33,6 +33,7 @@ mod advice;
 mod constants;
 mod evidence;
 mod flapping;
+mod handover;
 mod interface;
 mod judge;
 mod manual;
@@ -352,6 +353,8 @@ impl MonitorState {
             return;
         }
         let was_down = voter.is_failing(now, window);
+        self.inherit_down_vote(at, result.outcome.is_down());
+        let voter = &mut self.voters[at];
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
         // A result that contradicts a suspended vote does not make it live again.
         voter.renewed &= voter.counts(now, window);
@@ -367,11 +370,12 @@ impl MonitorState {
         self.judge(now, effects);
     }
 
-    /// An agent no longer assigned stops counting at its successor's first conclusive result.
+    /// An agent no longer assigned stops counting at its successor's first vote.
     /// Returns where the successor is then.
     fn retire_predecessor(&mut self, successor: usize) -> usize {
         let agent = self.voters[successor].agent;
-        let Some(replaced) = self.voters[successor].replaces.take() else {
+        let has_vote = self.voters[successor].vote.is_some();
+        let Some(replaced) = self.voters[successor].replaces.take_if(|_| has_vote) else {
             return successor;
         };
         self.voters
@@ -401,6 +405,7 @@ impl MonitorState {
                 };
                 // What it saw before the break decides nothing until it has looked again.
                 voter.renewed &= status != AgentStatus::Connected;
+                voter.superseded &= status != AgentStatus::Connected;
                 self.ask_newcomer(at, now, effects);
             }
             (AgentStatus::Unassigned, Some(at)) => self.voters[at].assigned = false,

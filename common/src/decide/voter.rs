@@ -77,8 +77,10 @@ pub(super) struct Voter {
     contrary: bool,
     /// Why its newest result was inconclusive, if it was.
     pub(super) inconclusive: Option<Reason>,
-    /// The agent that it was assigned instead of, until its first conclusive result.
+    /// The agent that it was assigned instead of, until its first vote.
     pub(super) replaces: Option<AgentId>,
+    /// Whether another agent has taken over its vote. Cleared when it reconnects.
+    pub(super) superseded: bool,
 }
 
 impl Voter {
@@ -102,6 +104,7 @@ impl Voter {
             contrary: false,
             inconclusive: None,
             replaces: None,
+            superseded: false,
         }
     }
 
@@ -142,7 +145,7 @@ impl Voter {
 
     /// Until when its vote counts, if nothing renews it.
     pub(super) fn counts_until(&self, window: Duration) -> Option<Time> {
-        self.vote.filter(|_| !self.is_blind())?;
+        self.vote.filter(|_| !self.is_blind() && !self.superseded)?;
         let stale = self.streak.as_ref()?.started + window;
         Some(self.lost.map_or(stale, |at| stale.min(at + LOST_COUNTS)))
     }

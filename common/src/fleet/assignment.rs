@@ -54,6 +54,14 @@ pub fn choose(monitor: MonitorId, eligible: &[AgentId]) -> Vec<AgentId> {
     chosen
 }
 
+/// The agent that ranks highest for `monitor`.
+pub(super) fn best(monitor: MonitorId, agents: &[AgentId]) -> Option<AgentId> {
+    agents
+        .iter()
+        .copied()
+        .max_by_key(|&agent| score(monitor, agent))
+}
+
 fn score(monitor: MonitorId, agent: AgentId) -> u64 {
     let mut bytes = [0; 32];
     bytes[..16].copy_from_slice(monitor.as_bytes());

@@ -106,6 +106,12 @@ impl Budgets {
         true
     }
 
+    /// Drops the buckets of agents that have been removed.
+    pub fn forget(&mut self, agents: &[AgentId]) {
+        self.agents.retain(|agent, _| !agents.contains(agent));
+        self.hosts.retain(|(agent, _), _| !agents.contains(agent));
+    }
+
     /// Refusals so far.
     #[must_use]
     pub const fn refused(&self) -> u64 {

@@ -3,7 +3,10 @@
 
 pub mod assignment;
 pub mod budget;
+pub mod coverage;
+pub mod pool;
 pub mod presence;
 pub mod quarantine;
+pub mod skew;
 pub mod system;
 pub mod unjudged;

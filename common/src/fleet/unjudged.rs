@@ -4,7 +4,7 @@
 //!
 //! All such monitors make one system incident. Which votes are missing because a region has no
 //! agent is the business of [`super::presence`]: a monitor that those would give a verdict is not
-//! listed here.
+//! listed here. If it is down in its other regions, [`outages`] reports it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,6 +19,8 @@ use crate::outcome::{Reason, ReasonCode};
 use crate::plural::counted;
 use crate::session::assignment::{Reject, RejectWhy};
 use crate::time::Time;
+
+pub mod outages;
 
 /// How long a monitor may lack a verdict before people are told.
 pub const TOLD_AFTER: Duration = Duration::from_secs(5 * 60);
@@ -142,6 +144,8 @@ pub enum Report {
 /// Since when monitors have lacked a verdict.
 #[derive(Debug)]
 pub struct Watch {
+    /// The monitors that lack agents for a quorum and are down in their other regions.
+    pub outages: outages::Outages,
     started: Time,
     lacking: BTreeMap<MonitorId, Lacking>,
 }
@@ -159,6 +163,7 @@ impl Watch {
     #[must_use]
     pub const fn new(now: Time) -> Self {
         Self {
+            outages: outages::Outages::new(now),
             started: now,
             lacking: BTreeMap::new(),
         }
@@ -166,6 +171,7 @@ impl Watch {
 
     /// The wall clock was set forward by so many milliseconds: what is held goes with it.
     pub fn clock_set(&mut self, by_millis: i64) {
+        self.outages.clock_set(by_millis);
         self.started = self.started.moved(by_millis);
         for lacking in self.lacking.values_mut() {
             lacking.since = lacking.since.moved(by_millis);

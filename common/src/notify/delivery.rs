@@ -6,6 +6,7 @@
 //! - A failed row is tried again after a growing, random wait ([`backoff`]), for [`EXPIRY`]; a
 //!   receiver's `Retry-After` holds back its whole queue. When a failing channel takes a row again,
 //!   the others that wait for it are tried at once.
+//! - Repeated HTTP 4xx responses back off the whole channel ([`rejections`]).
 //! - Its fallback gets a copy after a refusal of the message, [`COPY_AFTER_FAILURES`] failed attempts
 //!   or [`COPY_AFTER`]; the row itself is still tried. What comes later on the same line is copied at
 //!   once, since who was told of a beginning is told of the end. A copy makes no further hop. One
@@ -48,6 +49,7 @@ mod effects;
 mod pace;
 mod queue;
 mod rate_limit;
+mod rejections;
 mod settled;
 mod step;
 mod waiting;
@@ -132,7 +134,9 @@ impl Delivery {
             } => self.finished(row, answer, random, &mut step),
             Input::ChannelSaved(channel) => {
                 for to in self.queues.destinations(channel) {
-                    self.queues.queue(&to).held_until = None;
+                    let queue = self.queues.queue(&to);
+                    queue.held_until = None;
+                    queue.rejections.end_backoff();
                     self.hurry(&to, now);
                 }
             }
@@ -273,11 +277,14 @@ impl Delivery {
         let Some(first) = self.entries.get(&id).filter(|e| e.in_flight) else {
             return;
         };
-        self.queues.landed(&first.row, next_at(&self.entries));
+        let first = first.row.clone();
+        self.queues.landed(&first, next_at(&self.entries));
         let others = self.digests.remove(&id).unwrap_or_default();
+        self.count_rejection(&first, &others, &answer, step.now);
         for id in [id].into_iter().chain(others) {
             self.answered(id, answer.clone(), random, step);
         }
+        self.expire_backed_off(&Destination::of(&first), step);
         step.reports.dedup();
     }
 

@@ -153,11 +153,12 @@ fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &Transiti
         None => Message::new(Marker::Red, format!("SYSTEM: {}", system.summary)),
         Some(lasted) => {
             let (marker, word) = match incident.resolution.as_deref() {
-                Some("forced") => (Marker::Grey, "CLOSED"),
-                _ => (Marker::Green, "RESOLVED"),
+                Some("recovered") | None => (Marker::Green, "RESOLVED"),
+                Some(_) => (Marker::Grey, "CLOSED"),
             };
             let mut message = Message::new(marker, format!("SYSTEM {word}: {}", system.summary));
             message.say("By", transition.by.clone().unwrap_or_default());
+            message.say("Note", transition.note.clone());
             message.say("Duration", span(lasted.0));
             message
         }

@@ -23,16 +23,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::fleet::unjudged::outages;
 use crate::id::{ChannelId, Epoch};
 use crate::identity::notification_key;
 use crate::incident::{Incident, NotifiedChannel, Subject, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, asks_for, extended, joined, picks};
+use crate::notify::matching::{Case, Picker, asks_for, extended, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::{matching, reminders, silenced, steps};
 use crate::time::Time;
+
+mod outage;
+
+pub use outage::outage_recipients;
 
 /// The rows that an incident's last transition makes; `incident.told` is brought up to date.
 /// `notify` is the monitor's own list, `ids` gives each row its number, growing.
@@ -253,7 +258,12 @@ pub(super) fn picked(
 ) -> BTreeMap<ChannelId, Vec<String>> {
     let is_system = matches!(incident.subject, Subject::System(_));
     let mut picked = BTreeMap::new();
+    // `outage_recipients` has already chosen the channels of such an incident, including the default.
+    let is_outage = outages::monitors_of(incident).is_some();
     for (channel, by) in picks(&Case::of(incident), notify, routing) {
+        if is_outage && matches!(by, Picker::Default) {
+            continue;
+        }
         let events = if is_system { &[] } else { by.events() };
         picked
             .entry(channel)

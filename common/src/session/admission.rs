@@ -4,13 +4,19 @@
 //! The door has found the token by then; a token that is unknown or revoked never comes here.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use crate::id::{AgentId, BootId};
 use crate::name::Region;
 use crate::session::messages::{Hello, PROTOCOLS};
+use crate::time::Time;
 
 /// Replaced processes that are remembered for each agent.
 pub const FENCED_MAX: usize = 8;
+/// This many takeovers within [`DUPLICATE_WINDOW`] indicate two processes with one identity. A single
+/// one is normal: an agent can restart before the coordinator notices that its connection is dead.
+const DUPLICATE_TAKEOVERS: usize = 3;
+const DUPLICATE_WINDOW: Duration = Duration::from_secs(15 * 60);
 
 /// Why a session was refused.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -75,6 +81,8 @@ pub struct Fences {
 struct Fence {
     newest: BootId,
     replaced: VecDeque<BootId>,
+    /// Whether the agent has been registered, so that its absence means removal.
+    registered: bool,
 }
 
 impl Fences {
@@ -86,6 +94,7 @@ impl Fences {
         let fence = self.agents.entry(agent).or_insert_with(|| Fence {
             newest: boot,
             replaced: VecDeque::new(),
+            registered: false,
         });
         if fence.replaced.contains(&boot) {
             return Err(Refusal::Replaced);
@@ -99,11 +108,89 @@ impl Fences {
         }
         Ok(())
     }
+
+    /// Drops the entries of agents that have been removed. An agent that was admitted but is not
+    /// registered yet keeps its entry.
+    pub fn forget_removed(&mut self, is_registered: impl Fn(AgentId) -> bool) {
+        self.agents.retain(|&agent, fence| {
+            let was_registered = fence.registered;
+            fence.registered = is_registered(agent);
+            fence.registered || !was_registered
+        });
+    }
+}
+
+/// Detects two processes that share a name and token. Each disconnects the other, which exits and
+/// is restarted by its supervisor as a new process, so [`Fences`] does not stop them.
+#[derive(Clone, Debug, Default)]
+pub struct Takeovers {
+    boot: Option<BootId>,
+    /// The latest times at which a new process displaced a connected one.
+    times: VecDeque<Time>,
+}
+
+impl Takeovers {
+    /// Records that a process connected, and whether the agent already had a session.
+    pub fn connected(&mut self, boot: BootId, had_session: bool, now: Time) {
+        if self.boot.replace(boot) == Some(boot) || !had_session {
+            return;
+        }
+        if self.times.len() == DUPLICATE_TAKEOVERS {
+            self.times.pop_front();
+        }
+        self.times.push_back(now);
+    }
+
+    /// The time of the latest takeover, if they are frequent enough to indicate a duplicate.
+    #[must_use]
+    pub fn duplicate_seen_at(&self, now: Time) -> Option<Time> {
+        let is_recent = |at: &&Time| now.since(**at) < DUPLICATE_WINDOW;
+        let recent = self.times.iter().filter(is_recent).count();
+        let latest = self.times.back().copied();
+        latest.filter(|_| recent == DUPLICATE_TAKEOVERS)
+    }
+
+    /// Shifts the recorded times after the wall clock was changed.
+    pub fn clock_set(&mut self, by_millis: i64) {
+        for at in &mut self.times {
+            *at = at.moved(by_millis);
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_repeated_takeovers_of_a_live_session_indicate_a_duplicate() {
+        let after = |boots: [u8; 4], had_session| {
+            let mut takeovers = Takeovers::default();
+            for boot in boots {
+                takeovers.connected(BootId::from_bytes([boot; 16]), had_session, Time::EPOCH);
+            }
+            takeovers
+        };
+        let is_duplicate = |takeovers: Takeovers, now| takeovers.duplicate_seen_at(now).is_some();
+        assert!(is_duplicate(after([1, 2, 3, 4], true), Time::EPOCH));
+        let later = Time::EPOCH + DUPLICATE_WINDOW;
+        assert!(!is_duplicate(after([1, 2, 3, 4], true), later));
+        let restarts = after([1, 2, 3, 4], false);
+        assert!(!is_duplicate(restarts, Time::EPOCH));
+        let reconnections = after([1, 1, 1, 1], true);
+        assert!(!is_duplicate(reconnections, Time::EPOCH));
+    }
+
+    #[test]
+    fn a_fence_is_dropped_only_after_its_agent_was_removed() {
+        let mut fences = Fences::default();
+        let (agent, boot) = (AgentId::from_bytes([1; 16]), BootId::from_bytes([1; 16]));
+        fences.admit(agent, boot).unwrap();
+        for (is_registered, kept) in [(false, 1), (true, 1), (false, 0)] {
+            fences.forget_removed(|_| is_registered);
+            assert_eq!(fences.agents.len(), kept);
+        }
+    }
 
     #[test]
     fn a_process_that_was_replaced_may_not_come_back() {

@@ -219,6 +219,17 @@ pub struct Health {
     pub unacked: u64,
     /// What is wrong with the agent itself.
     pub faults: Vec<Reason>,
+    /// The state of the agent's system clock. Older agents do not report it.
+    pub clock: Option<ClockReport>,
+}
+
+/// An agent's system clock. Unlike [`Pulse::clock`], it follows corrections made while the agent runs.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct ClockReport {
+    /// The time at which the keepalive was sent.
+    pub system_time: Time,
+    /// The system time minus the coordinator's latest timestamp, measured when that arrived.
+    pub lead_millis: i64,
 }
 
 /// The agent's sign of life.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::proxy::ProxySettings;
 
 use crate::engine::Handle;
 use crate::options::Alive;
@@ -15,10 +16,16 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs until `stop`. The URL is the operator's own setting, so no address policy holds for it.
 pub(super) async fn run(
     alive: Alive,
+    proxy: ProxySettings,
     engine: Handle,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let client = reqwest::Client::builder().timeout(TIMEOUT).referer(false);
+    let mut client = reqwest::Client::builder().timeout(TIMEOUT).referer(false);
+    // Without a configured proxy, reqwest honors HTTPS_PROXY and similar variables.
+    if proxy.proxy.is_some() {
+        let choose = move |url: &url::Url| Some(proxy.proxy_for(url)?.url().expose().to_owned());
+        client = client.proxy(reqwest::Proxy::custom(choose));
+    }
     let client = client
         .user_agent(concat!("Vigilmon/", env!("CARGO_PKG_VERSION")))
         .build()?;

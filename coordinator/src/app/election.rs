@@ -17,11 +17,12 @@ use async_trait::async_trait;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use vigilmon_common::cluster::{Identity, Listed, Member, RENEW_EVERY, Step};
+use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Step};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
+use super::database_outage::{FormerTerm, OutageTracker};
 use super::process::Process;
 use super::term::{STEP_TIMEOUT, Term};
 use crate::context;
@@ -47,16 +48,20 @@ pub(super) async fn run(
     grpc: TcpListener,
 ) -> anyhow::Result<()> {
     let stop = process.servers.stop_token();
+    let mut tracker = OutageTracker::new(Arc::clone(&process));
     let Some(joined) = stop
-        .run_until_cancelled(Election::join(process, url, grpc))
+        .run_until_cancelled(Election::join(process, url, grpc, &mut tracker))
         .await
     else {
         return Ok(());
     };
     let mut election = joined?;
     let ended = async {
-        while let Some(taken) = stop.run_until_cancelled(election.stand_by()).await {
-            Box::pin(election.lead(taken?)).await?;
+        while let Some(taken) = stop
+            .run_until_cancelled(election.stand_by(&mut tracker))
+            .await
+        {
+            Box::pin(election.lead(taken?, &mut tracker)).await?;
         }
         Ok(())
     };
@@ -84,6 +89,8 @@ struct Election {
 /// the look at the other.
 struct Following {
     term: i64,
+    /// Monotonic time at which this term was first seen.
+    since: Duration,
     link: Arc<Link>,
     watch: JoinSet<()>,
 }
@@ -94,19 +101,21 @@ impl Election {
         process: Arc<Process>,
         url: DatabaseUrl,
         grpc: TcpListener,
+        tracker: &mut OutageTracker,
     ) -> anyhow::Result<Self> {
         let membership = Arc::new(Membership::new(url.clone(), Arc::clone(&process.clock)));
         let folder = process.keys_folder();
         let keys = match Keys::existing(folder)? {
             Some(keys) => keys,
-            None => match prepare(&process, &url, &membership, &[]).await? {
+            None => match prepare(&process, &url, &membership, &[], tracker).await? {
                 (_, cluster) if cluster.keys.is_empty() => Keys::open(folder)?,
                 // Another coordinator may have made them in the same folder just now.
                 _ => Keys::existing(folder)?.ok_or_else(|| keys::not_of(&url, folder))?,
             },
         };
         process.serve_grpc(grpc, &keys)?;
-        let (own, cluster) = prepare(&process, &url, &membership, &keys.fingerprint()).await?;
+        let (own, cluster) =
+            prepare(&process, &url, &membership, &keys.fingerprint(), tracker).await?;
         let election = Self {
             peers: Peers::new(&keys)?,
             me: process.member(own),
@@ -152,10 +161,10 @@ impl Election {
     }
 
     /// Follows the leader until it has the lease itself.
-    async fn stand_by(&mut self) -> anyhow::Result<Arc<Lease>> {
+    async fn stand_by(&mut self, tracker: &mut OutageTracker) -> anyhow::Result<Arc<Lease>> {
         let mut announce_at = Duration::ZERO;
         loop {
-            let looked = self.look(&mut announce_at).await;
+            let looked = self.look(&mut announce_at, tracker).await;
             let failure = looked.as_ref().err().map(ToString::to_string);
             self.process.dispatcher.set_database_error(failure);
             match looked {
@@ -167,7 +176,10 @@ impl Election {
                     // Without the database it keeps to the leader that it knows, while that answers.
                     if !self.forwards() {
                         self.stop_following().await;
-                        wait_because(&self.process, &error.to_string());
+                        let error = error.to_string();
+                        wait_because(&self.process, &error);
+                        tracker.failed();
+                        tracker.notify_if_due(&error, &self.keys, &self.peers).await;
                     }
                 }
             }
@@ -180,7 +192,11 @@ impl Election {
         }
     }
 
-    async fn look(&mut self, announce_at: &mut Duration) -> anyhow::Result<Option<Arc<Lease>>> {
+    async fn look(
+        &mut self,
+        announce_at: &mut Duration,
+        tracker: &mut OutageTracker,
+    ) -> anyhow::Result<Option<Arc<Lease>>> {
         let cluster = self.membership.read().await?;
         self.check(&cluster)?;
         let now = self.process.clock.monotonic();
@@ -197,7 +213,12 @@ impl Election {
         match cluster.lease.step(&self.me, self.has_led) {
             // Not before there is a `context.toml`: who is ready serves its command line.
             Step::Follow(_) if self.token.is_none() => {}
-            Step::Follow(leader) => self.follow(leader, &cluster).await,
+            Step::Follow(leader) => {
+                self.follow(leader, &cluster).await;
+                if self.has_working_leader() {
+                    tracker.leader_found(&self.keys).await;
+                }
+            }
             Step::TooOld => {
                 self.stop_following().await;
                 let why = format!(
@@ -209,7 +230,11 @@ impl Election {
             }
             Step::Take => {
                 self.stop_following().await;
-                return Ok(self.membership.take(&self.me, &cluster).await?);
+                if tracker.defers(&cluster) {
+                    return Ok(None);
+                }
+                let lease = self.membership.take(&self.me, &cluster).await?;
+                return Ok(lease.inspect(|lease| tracker.lease_taken(&cluster, lease)));
             }
         }
         Ok(None)
@@ -217,6 +242,14 @@ impl Election {
 
     fn forwards(&self) -> bool {
         matches!(self.process.dispatcher.role(), Role::Standby(_))
+    }
+
+    /// Whether another coordinator serves requests, or is unreachable but renews its lease.
+    fn has_working_leader(&self) -> bool {
+        let now = self.process.clock.monotonic();
+        self.following.as_ref().is_some_and(|it| {
+            it.link.leader != self.me.identity && (self.forwards() || now > it.since + LEASE)
+        })
     }
 
     async fn follow(&mut self, leader: Identity, cluster: &Cluster) {
@@ -240,7 +273,12 @@ impl Election {
         let link = Arc::new(Link::new(self.peers.clone(), leader));
         let mut watch = JoinSet::new();
         watch.spawn(watch_leader(Arc::clone(&self.process), Arc::clone(&link)));
-        self.following = Some(Following { term, link, watch });
+        self.following = Some(Following {
+            term,
+            since: self.process.clock.monotonic(),
+            link,
+            watch,
+        });
     }
 
     async fn stop_following(&mut self) {
@@ -254,13 +292,13 @@ impl Election {
     }
 
     /// One term. An error ends the process, unless it comes of the lease's end.
-    async fn lead(&mut self, lease: Arc<Lease>) -> anyhow::Result<()> {
+    async fn lead(&mut self, lease: Arc<Lease>, tracker: &mut OutageTracker) -> anyhow::Result<()> {
         (self.has_led, self.since) = (true, self.process.clock.now());
         // A task of its own: a start computes for a while.
         let mut renewing = JoinSet::new();
         let (membership, kept) = (Arc::clone(&self.membership), Arc::clone(&lease));
         renewing.spawn(async move { membership.keep(&kept).await });
-        let ended = self.run_term(&lease).await;
+        let ended = self.run_term(&lease, tracker).await;
         let was_lost = !lease.holds();
         // Otherwise it runs out.
         let _ = timeout(GOODBYE_TIMEOUT, self.membership.release(&lease)).await;
@@ -274,20 +312,28 @@ impl Election {
         );
         tracing::warn!(term = lease.term, reason = why, "leadership lost");
         self.process.dispatcher.set_waiting(&why, self.since);
+        tracker.failed();
+        tracker.notify_if_due(&why, &self.keys, &self.peers).await;
         // The fault may be this coordinator's: the others get the first try.
         sleep(LOOK_EVERY).await;
         Ok(())
     }
 
-    async fn run_term(&self, lease: &Arc<Lease>) -> anyhow::Result<()> {
+    async fn run_term(
+        &self,
+        lease: &Arc<Lease>,
+        tracker: &mut OutageTracker,
+    ) -> anyhow::Result<()> {
         let (process, keys) = (&self.process, &self.keys);
         let session = self.membership.session(Arc::clone(lease)).await?;
         let fresh = Epoch::new(self.since, random::bytes());
         let stores =
             postgres::open(Arc::clone(&session), fresh, Arc::new(keys.secret.clone())).await?;
-        let term = Term::new(Arc::clone(process), stores);
+        let term = Term::new(Arc::clone(process), stores.clone());
+        let (mut serving, mut others) = (None, Vec::new());
         let work = async {
-            self.announce_leading().await;
+            self.announce_leading(&mut others).await;
+            tracker.inspect(&stores).await?;
             let engine = term.start(keys, Some(Arc::clone(lease))).await?;
             let token = context::token(process.folder.path(), &engine).await?;
             session
@@ -298,11 +344,13 @@ impl Election {
                 session,
                 peers: self.peers.clone(),
             };
+            tracker.report(&engine).await?;
+            serving = Some(engine.clone());
             term.serve(engine, keys, Arc::new(members)).await?;
             tracing::info!(term = lease.term, "became the leader");
             loop {
                 sleep(RENEW_EVERY).await;
-                self.announce_leading().await;
+                self.announce_leading(&mut others).await;
             }
         };
         let worked: anyhow::Result<()> = tokio::select! {
@@ -315,15 +363,28 @@ impl Election {
                 .dispatcher
                 .set_waiting(&DatabaseError::TermOver.to_string(), process.clock.now());
         }
-        term.shut_down().await.and(worked)
+        let ended = term.shut_down().await.and(worked);
+        if let Some(engine) = serving {
+            tracker.term_ended(FormerTerm {
+                term: lease.term,
+                snapshot: engine.storage_snapshot(),
+                members: others,
+            });
+        }
+        ended
     }
 
     /// Failures are those of the lease's connection, and are told by its renewal.
-    async fn announce_leading(&self) {
+    async fn announce_leading(&self, others: &mut Vec<Identity>) {
         if self.membership.announce(&self.me, self.since).await.is_ok()
             && let Ok(cluster) = self.membership.read().await
         {
             self.process.intake.set_forwarded(cluster.running > 1);
+            if cluster.running > 1
+                && let Ok(running) = self.membership.others(&self.me.identity).await
+            {
+                *others = running;
+            }
         }
     }
 
@@ -343,6 +404,7 @@ async fn prepare(
     url: &DatabaseUrl,
     membership: &Membership,
     keys: &[u8],
+    tracker: &mut OutageTracker,
 ) -> anyhow::Result<(IpAddr, Cluster)> {
     loop {
         let attempt = async {
@@ -357,7 +419,8 @@ async fn prepare(
         };
         match attempt.await {
             Err(error @ (DatabaseError::Unavailable(_) | DatabaseError::Timeout)) => {
-                wait_because(process, &error.to_string())
+                tracker.failed();
+                wait_because(process, &error.to_string());
             }
             done => return done.with_context(|| url.to_string()),
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use async_trait::async_trait;
 use vigilmon_common::cluster::{Identity, Listed, Member};
 use vigilmon_common::id::Epoch;
@@ -10,16 +11,30 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::random;
 
+use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
 use super::process::Process;
-use super::term::Term;
+use super::term::{Term, senders};
 use crate::context;
+use crate::demo::inbox::Inbox;
+use crate::engine::Handle;
 use crate::grpc::Coordinators;
 use crate::keys::Keys;
-use crate::store::{self, DataDir, OpenError, Stores};
+use crate::store::{self, DataDir, OpenError, StoreError, Stores};
+
+const MARKER_UNUSABLE: &str = "cannot access the outage-marker file in the data directory";
+/// How long the notification of a store failure may delay the exit.
+const SEND_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The only term of this process.
+pub(super) struct Started {
+    term: Term,
+    engine: Handle,
+    keys: Keys,
+}
 
 /// Starts its one term, and then the servers.
-pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyhow::Result<Term> {
+pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyhow::Result<Started> {
     process.folder.check_embedded()?;
     let has_stores = DataDir::has_stores(process.folder.path());
     let keys = match &process.options.keys {
@@ -33,6 +48,11 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     let stores = open_stores(process, epoch, &keys).await?;
     let term = Term::new(Arc::clone(process), stores);
     let engine = term.start(&keys, None).await?;
+    let marker = OutageMarker(process.folder.path());
+    if let Some(outage) = marker.get().context(MARKER_UNUSABLE)? {
+        engine.record_outage(outage).await?;
+    }
+    marker.reset().context(MARKER_UNUSABLE)?;
     let token = context::token(process.folder.path(), &engine).await?;
     process.write_context(&keys, &token)?;
     let alone = Alone {
@@ -40,10 +60,15 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
         since,
         clock: Arc::clone(&process.clock),
     };
-    term.serve(engine, &keys, Arc::new(alone)).await?;
+    term.serve(engine.clone(), &keys, Arc::new(alone)).await?;
+    let (directory, min) = (process.folder.path(), process.options.min_free_space);
+    term.spawn(
+        "disk space",
+        disk::watch(directory.to_owned(), min, engine.clone()),
+    );
     process.serve_grpc(listeners.grpc, &keys)?;
     process.serve_http(listeners.http, listeners.metrics)?;
-    Ok(term)
+    Ok(Started { term, engine, keys })
 }
 
 async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Stores, OpenError> {
@@ -57,10 +82,37 @@ async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Sto
 }
 
 /// Runs until the process stops or a part fails.
-pub(super) async fn run(process: Arc<Process>, term: Term) -> anyhow::Result<()> {
+pub(super) async fn run(process: Arc<Process>, started: Started) -> anyhow::Result<()> {
+    let Started { term, engine, keys } = started;
     term.wait().await;
     process.servers.stop_token().cancel();
-    term.shut_down().await
+    // Concurrently, because closing a store can hang on a faulty disk.
+    let (ended, ()) = tokio::join!(term.shut_down(), notify_failure(&process, &engine, &keys));
+    ended
+}
+
+/// If a store has failed, notifies the channels that monitoring has stopped.
+async fn notify_failure(process: &Process, engine: &Handle, keys: &Keys) {
+    let Some(failure @ StoreError::Failed { .. }) = engine.stores().failure() else {
+        return;
+    };
+    let snapshot = engine.storage_snapshot();
+    // In a restart loop, the channels already know.
+    if snapshot.has_open_outage() {
+        return;
+    }
+    let (clock, routing) = (&process.clock, &snapshot.routing);
+    let now = clock.now();
+    let outage = OutageMarker(process.folder.path()).set(now);
+    let (_, rows) = outage.open(&failure.to_string(), routing, now);
+    match senders(process, keys, Inbox::default()) {
+        Ok(senders) => {
+            senders
+                .send_unstored(&rows, routing, clock, SEND_TIMEOUT)
+                .await
+        }
+        Err(error) => tracing::error!(%error, "cannot send unstored notifications"),
+    }
 }
 
 struct Alone {

@@ -73,6 +73,7 @@ impl Process {
         for doubt in public_url::doubts(&public_url).as_slice() {
             tracing::warn!(%doubt, "links to the web UI may not work");
         }
+        vigilmon_runtime::proxy::log_settings(&options.proxy, "notifications");
         let hosts = Arc::new(Hosts::new(&public_url, Some(http)));
         let counters = Arc::<HttpMetrics>::default();
         let servers = Supervisor::new(CancellationToken::new());

@@ -103,12 +103,7 @@ impl Term {
         let worker = notify::Worker::new(notify::Options {
             outbox: Arc::clone(&self.stores.state),
             channels: Arc::new(engine.clone()),
-            senders: Senders::new(
-                keys.secret.clone(),
-                self.notify_addresses(),
-                options.smtp.clone(),
-                self.inbox.clone(),
-            )?,
+            senders: senders(&self.process, keys, self.inbox.clone())?,
             clock: Arc::clone(clock),
             metrics,
         });
@@ -130,7 +125,7 @@ impl Term {
         let web_sessions = WebSessions::default();
         let channels = Arc::new(Checker {
             key: key.clone(),
-            addresses: self.notify_addresses(),
+            addresses: notify_addresses(process),
             mail: smtp.clone(),
         });
         let demo = process.demo_site.clone().map(|(site, site_address)| Demo {
@@ -194,9 +189,15 @@ impl Term {
             .dispatcher
             .set_role(Role::Leader(Arc::new(services)));
         if let Some(alive) = process.options.alive.clone() {
-            let run = super::alive::run(alive, engine.clone(), self.streams.stop_token());
+            let proxy = process.options.proxy.clone();
+            let run = super::alive::run(alive, proxy, engine.clone(), self.streams.stop_token());
             self.streams.spawn("alive URL", Policy::Critical, run);
         }
+        let reporter = engine.clone();
+        self.spawn(
+            "outage report",
+            async move { reporter.report_outage().await },
+        );
         let ca = keys.authority.pem().to_owned();
         process.leading.send_replace(Some(Leading {
             engine,
@@ -245,15 +246,15 @@ impl Term {
         Ok(())
     }
 
-    /// What notifications may reach: as far as the agents of `vigilmon up` while the servers are on
-    /// loopback, else public addresses and what the operator allowed.
-    fn notify_addresses(&self) -> AddressPolicy {
-        let Process { options, local, .. } = &*self.process;
-        let policy = match local.probe_addresses.is_some() && options.is_local() {
-            true => AddressPolicy::local(),
-            false => AddressPolicy::new(Vec::new()),
-        };
-        policy.with(options.allow_net.iter().copied())
+    /// Runs a task until the term ends.
+    pub(super) fn spawn(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = anyhow::Result<()>> + Send + 'static,
+    ) {
+        let stop = self.streams.stop_token();
+        let run = async move { stop.run_until_cancelled(task).await.unwrap_or(Ok(())) };
+        self.streams.spawn(name, Policy::BestEffort, run);
     }
 
     /// What links begin with.
@@ -264,6 +265,29 @@ impl Term {
             .trim_end_matches('/')
             .to_owned()
     }
+}
+
+/// Creates the senders for all channel types.
+pub(super) fn senders(process: &Process, keys: &Keys, inbox: Inbox) -> anyhow::Result<Senders> {
+    let options = &process.options;
+    Senders::new(
+        keys.secret.clone(),
+        notify_addresses(process),
+        options.smtp.clone(),
+        inbox,
+    )
+    .map(|senders| senders.with_proxy(options.proxy.clone()))
+}
+
+/// What notifications may reach: as far as the agents of `vigilmon up` while the servers are on
+/// loopback, else public addresses and what the operator allowed.
+fn notify_addresses(process: &Process) -> AddressPolicy {
+    let Process { options, local, .. } = process;
+    let policy = match local.probe_addresses.is_some() && options.is_local() {
+        true => AddressPolicy::local(),
+        false => AddressPolicy::new(Vec::new()),
+    };
+    policy.with(options.allow_net.iter().copied())
 }
 
 async fn end(part: &str, tasks: &Supervisor) {

@@ -6,6 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use vigilmon_common::decide::View;
 use vigilmon_common::fleet::presence::LOST_AFTER;
+use vigilmon_common::fleet::skew::SkewTracker;
 use vigilmon_common::fleet::unjudged;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, SessionId, TokenId};
@@ -15,6 +16,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::route::RouteNames;
 use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
 use vigilmon_common::time::Time;
@@ -71,6 +73,10 @@ pub struct AgentView {
     pub rejected: Vec<Reject>,
     /// How it fares, by its own account.
     pub health: Option<Health>,
+    /// How often other processes with the same name and token have displaced it.
+    pub takeovers: Takeovers,
+    /// Whether its clock differs from the coordinator's.
+    pub clock: SkewTracker,
 }
 
 /// See the module.
@@ -502,6 +508,8 @@ impl AgentView {
             monitors: 0,
             rejected: Vec::new(),
             health: None,
+            takeovers: Takeovers::default(),
+            clock: SkewTracker::default(),
         }
     }
 }

@@ -110,6 +110,11 @@ impl Dispatch {
         }
     }
 
+    /// Drops the budgets of agents that have been removed.
+    pub(crate) fn forget(&self, agents: &[AgentId]) {
+        self.lock().budgets.forget(agents);
+    }
+
     /// Closes every session.
     pub(crate) fn close_all(&self, why: Leave) {
         for (_, live) in self.lock().live.drain() {

@@ -209,6 +209,7 @@ fn assign(state: &State, now: Time) -> (Assignments, Vec<AgentStatusChange>) {
     let mut assignments = Assignments::new(state.epoch, state.revision);
     for agent in state.agents.values() {
         assignments.set_agent(agent.id, &agent.region, Some(agent.lost_at.unwrap_or(now)));
+        assignments.set_first_seen(agent.id, agent.first_seen);
         assignments.set_capabilities(agent.id, &agent.capabilities);
         if agent.revoked_at.is_some() {
             assignments.revoke(agent.id);

@@ -18,6 +18,7 @@ use crate::smtp::Smtp;
 use crate::store::backup;
 
 mod diagnose;
+mod duplicate_agents;
 
 /// A piece of a backup, in bytes: below gRPC's default limit.
 const CHUNK: usize = 256 * 1024;

@@ -9,6 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
+use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::MovedSecrets;
 use vigilmon_common::name::Name;
@@ -35,6 +36,7 @@ use crate::engine::{
 use crate::token;
 
 mod format;
+mod regions;
 
 /// Most problems that one answer lists.
 const PROBLEMS_MAX: usize = 10_000;
@@ -102,6 +104,18 @@ impl ConfigService for Api {
         Ok(Response::new(answer))
     }
 
+    async fn reassign_region(
+        &self,
+        request: Request<v1::ReassignRegionRequest>,
+    ) -> Result<Response<v1::ReassignRegionResponse>, Status> {
+        let caller = Caller::editor(&request)?;
+        let request = request.into_inner();
+        caller.project(&request.project)?;
+        self.change_region(caller.actor(), request)
+            .await
+            .map(Response::new)
+    }
+
     type ExportStream = BoxStream<'static, Result<v1::Configuration, Status>>;
 
     async fn export(
@@ -137,14 +151,29 @@ fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecret
             .ok()
             .and_then(|name| moved.get(&name))
         {
-            add_warning(&mut step.advice, moved);
+            add_warning(&mut step.advice, &moved.warning());
         }
     }
 }
 
 impl Api {
     fn plan_steps(&self, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
-        ChangeList::of(on, plan).steps(plan, &self.engine.incidents(true))
+        let mut steps = ChangeList::of(on, plan).steps(plan, &self.engine.incidents(true));
+        let now = self.engine.clock().now();
+        let with_agents = self.engine.directory().read().regions_with_agents(now);
+        let saved = plan.monitors.iter().map(|save| &save.now);
+        let warnings: BTreeMap<&str, String> = saved
+            .filter(|monitor| !monitor.paused)
+            .filter_map(|m| Some((m.spec.name.as_str(), quorum_warning(&m.spec, &with_agents)?)))
+            .collect();
+        for step in &mut steps {
+            if step.object == Object::Monitor.as_str()
+                && let Some(warning) = warnings.get(step.name.as_str())
+            {
+                add_warning(&mut step.advice, warning);
+            }
+        }
+        steps
     }
 
     /// Thousands of drafts take a while: they are checked apart from the tasks.

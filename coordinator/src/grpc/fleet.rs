@@ -2,6 +2,7 @@
 
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::cluster::Listed;
+use vigilmon_common::fleet::coverage::vacancy_warning;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
@@ -119,8 +120,12 @@ impl FleetService for Api {
         let reference = request.into_inner().r#ref;
         let revoked = self.engine.revoke_agent(caller.actor(), &reference).await;
         let agent = revoked.map_err(error::status)?;
+        let warning = self.vacancy_warning(&agent.record.region);
         let directory = self.engine.directory().read();
-        Ok(Response::new(agent_to_wire(&directory, &agent)))
+        Ok(Response::new(v1::Agent {
+            warning,
+            ..agent_to_wire(&directory, &agent)
+        }))
     }
 
     async fn create_agent_token(
@@ -137,7 +142,10 @@ impl FleetService for Api {
             .create_agent_token(caller.actor(), region, label, ttl)
             .await;
         let (record, secret) = made.map_err(error::status)?;
-        let token = Some(token_to_wire(&record));
+        let token = Some(v1::AgentToken {
+            warning: self.idle_warning(&record.region),
+            ..token_to_wire(&record)
+        });
         Ok(Response::new(v1::CreateAgentTokenResponse {
             token,
             secret,
@@ -167,9 +175,35 @@ impl FleetService for Api {
             .engine
             .revoke_agent_token(caller.actor(), &reference)
             .await;
-        Ok(Response::new(token_to_wire(
-            &revoked.map_err(error::status)?,
-        )))
+        let record = revoked.map_err(error::status)?;
+        Ok(Response::new(v1::AgentToken {
+            warning: self.vacancy_warning(&record.region),
+            ..token_to_wire(&record)
+        }))
+    }
+}
+
+impl Api {
+    /// Empty unless active monitors use the region and it has no agent.
+    fn vacancy_warning(&self, region: &Region) -> String {
+        let directory = self.engine.directory().read();
+        let with_agents = directory.regions_with_agents(self.engine.clock().now());
+        let active = directory.monitors().filter(|monitor| !monitor.paused);
+        vacancy_warning(region, active.map(|monitor| &monitor.spec), &with_agents)
+            .unwrap_or_default()
+    }
+
+    /// Empty unless monitors exist and none of them uses the region.
+    fn idle_warning(&self, region: &Region) -> String {
+        let directory = self.engine.directory().read();
+        let mut monitors = directory.monitors().peekable();
+        if monitors.peek().is_none() || monitors.any(|m| m.spec.regions.contains(region)) {
+            return String::new();
+        }
+        format!(
+            "no existing monitor uses {region}; after its agent has connected, run \
+             `vigilmon region assign {region}`"
+        )
     }
 }
 
@@ -251,6 +285,7 @@ fn agent_to_wire(directory: &Directory, agent: &AgentView) -> v1::Agent {
         faults: faults.map(Into::into).collect(),
         token: agent.record.token.to_string(),
         rejected_total: count(agent.rejected.len()),
+        warning: String::new(),
     }
 }
 
@@ -280,6 +315,7 @@ fn token_to_wire(token: &AgentTokenRecord) -> v1::AgentToken {
         revoke_time: token.revoked_at.map(timestamp),
         expire_time: token.expires_at.map(timestamp),
         label: token.label.clone(),
+        warning: String::new(),
     }
 }
 

@@ -9,8 +9,9 @@ use tokio::sync::oneshot;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::decide::View;
+use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::{Monitor, MonitorSpec, MovedSecrets};
+use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_proto::convert::monitor::{
     draft_from_wire, edited, edited_masked, monitor_to_wire, state_to_wire,
 };
@@ -122,7 +123,7 @@ impl MonitorService for Api {
         let monitor = saved.map_err(error::status)?;
         let mut response = self.shown_after(Some(&stored), &monitor, project).await?;
         if let Ok(moved) = moved.try_recv() {
-            add_warning(&mut response.get_mut().advice, &moved);
+            add_warning(&mut response.get_mut().advice, &moved.warning());
         }
         Ok(response)
     }
@@ -243,6 +244,13 @@ impl Api {
     ) -> Result<Response<v1::Monitor>, Status> {
         let mut shown = self.shown(monitor, project).await?;
         shown.get_mut().unheard = self.silenced_one(stored.map(Into::into), monitor.into());
+        let now = self.engine.clock().now();
+        let with_agents = self.engine.directory().read().regions_with_agents(now);
+        if let Some(warning) =
+            quorum_warning(&monitor.spec, &with_agents).filter(|_| !monitor.paused)
+        {
+            add_warning(&mut shown.get_mut().advice, &warning);
+        }
         Ok(shown)
     }
 
@@ -262,12 +270,12 @@ impl Api {
     }
 }
 
-/// Adds the warning about moved secrets to the `advice` field of a response.
-pub(super) fn add_warning(advice: &mut String, moved: &MovedSecrets) {
+/// Adds a warning to the `advice` field of a response.
+pub(super) fn add_warning(advice: &mut String, warning: &str) {
     if !advice.is_empty() {
         advice.push_str("; also, ");
     }
-    advice.push_str(&moved.warning());
+    advice.push_str(warning);
 }
 
 fn row_to_wire(row: &CheckRow) -> v1::CheckRow {

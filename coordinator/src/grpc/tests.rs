@@ -6,6 +6,7 @@ mod fleet;
 mod heartbeats;
 mod incidents;
 mod monitors;
+mod regions;
 mod scene;
 mod status_pages;
 mod unjudged;

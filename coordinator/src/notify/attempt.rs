@@ -10,6 +10,7 @@ use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::notify::service::{Outgoing, Settings};
 use vigilmon_common::notify::{ack, template};
+use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::fault;
 use zeroize::Zeroizing;
@@ -55,6 +56,15 @@ impl Senders {
             mailer: smtp.map(Mailer::new).transpose()?,
             inbox,
         })
+    }
+
+    /// Sets the proxy for HTTP channels. Email is always sent directly to the SMTP server.
+    #[must_use]
+    pub fn with_proxy(self, proxy: ProxySettings) -> Self {
+        Self {
+            poster: self.poster.with_proxy(proxy),
+            ..self
+        }
     }
 
     /// Sends the message of an attempt.

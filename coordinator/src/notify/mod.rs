@@ -17,6 +17,7 @@ mod post;
 mod record;
 #[cfg(test)]
 mod testkit;
+mod unstored;
 mod webhook;
 mod worker;
 

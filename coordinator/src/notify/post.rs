@@ -3,7 +3,7 @@
 //! The address guard sits where names become addresses: a name is resolved, denied addresses are
 //! dropped, and the connection is made to what is left, so that no second look-up can lead
 //! elsewhere. Addresses written in the URL itself are judged before. No redirects, no proxies of
-//! the environment, a bounded answer.
+//! the environment, a bounded answer. Requests through the configured proxy are in `tunnel`.
 
 use std::error::Error;
 use std::net::{IpAddr, SocketAddr};
@@ -12,12 +12,17 @@ use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
-use reqwest::{Client, Response, Url, redirect};
+use reqwest::{Client, Request, Response, StatusCode, Url, redirect};
 use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, retry_after};
 use vigilmon_common::notify::service::{Outgoing, Reply, Service, Settings};
+use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::Stopwatch;
 
+mod tunnel;
+
+const USER_AGENT: &str = concat!("Vigilmon/", env!("CARGO_PKG_VERSION"));
 /// How long a receiver may take, from the look-up of its name to the end of its answer. Standard
 /// Webhooks recommends 15 to 30 seconds.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -30,6 +35,8 @@ const IDLE_MAX: usize = 64;
 pub(super) struct Poster {
     client: Client,
     policy: Arc<AddressPolicy>,
+    tls: Arc<rustls::ClientConfig>,
+    proxy: ProxySettings,
 }
 
 impl Poster {
@@ -38,16 +45,26 @@ impl Poster {
     /// # Errors
     /// TLS cannot be set up.
     pub(super) fn new(policy: Arc<AddressPolicy>) -> anyhow::Result<Self> {
+        let tls = tls();
         let client = Client::builder()
-            .tls_backend_preconfigured(tls())
+            .tls_backend_preconfigured(tls.clone())
             .dns_resolver(Guard(Arc::clone(&policy)))
             .redirect(redirect::Policy::none())
             .no_proxy()
             .timeout(REQUEST_TIMEOUT)
             .pool_max_idle_per_host(IDLE_MAX)
-            .user_agent(concat!("Vigilmon/", env!("CARGO_PKG_VERSION")))
+            .user_agent(USER_AGENT)
             .build()?;
-        Ok(Self { client, policy })
+        Ok(Self {
+            client,
+            policy,
+            tls: Arc::new(tls),
+            proxy: ProxySettings::default(),
+        })
+    }
+
+    pub(super) fn with_proxy(self, proxy: ProxySettings) -> Self {
+        Self { proxy, ..self }
     }
 
     /// Posts a message to a service, and once more where that says that the receiver has moved.
@@ -122,12 +139,11 @@ impl Poster {
         now: Time,
         answer: impl FnOnce(&Reply) -> Answer,
     ) -> Attempted {
-        let response = match self.exchange(url, headers, body).await {
+        let (status, reply) = match self.exchange(url, headers, body, now).await {
             Ok(response) => response,
             Err(failure) => return Attempted::failed(failure),
         };
-        let status = response.status();
-        match answer(&read(response, now).await) {
+        match answer(&reply) {
             Answer::Failed(failure) => Attempted::failed(failure),
             answer => Attempted {
                 detail: status.to_string(),
@@ -141,7 +157,26 @@ impl Poster {
         url: &str,
         headers: HeaderMap,
         body: String,
-    ) -> Result<Response, Failure> {
+        now: Time,
+    ) -> Result<(StatusCode, Reply), Failure> {
+        let watch = Stopwatch::start();
+        let request = self.request(url, headers, body)?;
+        // The connection of a tunnel must outlive the reading of the body.
+        let (response, _connection) = match self.proxy.proxy_for(request.url()) {
+            Some(proxy) => {
+                let (response, connection) = Box::pin(self.send_through(proxy, &request)).await?;
+                (response, Some(connection))
+            }
+            None => {
+                let response = self.client.execute(request).await;
+                (response.map_err(|error| failure_of(&error))?, None)
+            }
+        };
+        let remaining = REQUEST_TIMEOUT.saturating_sub(watch.elapsed());
+        Ok((response.status(), read(response, now, remaining).await))
+    }
+
+    fn request(&self, url: &str, headers: HeaderMap, body: String) -> Result<Request, Failure> {
         let url = Url::parse(url)
             .map_err(|_| Failure::new(FailureKind::Permanent, "the channel's URL is invalid"))?;
         self.check_literal(&url)
@@ -152,7 +187,7 @@ impl Poster {
             .header(CONTENT_TYPE, "application/json");
         // These replace what is set so far.
         let request = request.headers(headers).body(body);
-        request.send().await.map_err(|error| failure_of(&error))
+        request.build().map_err(|error| failure_of(&error))
     }
 
     /// Addresses in the URL itself are never looked up, so the guard does not see them.
@@ -166,18 +201,21 @@ impl Poster {
     }
 }
 
-async fn read(mut response: Response, now: Time) -> Reply {
+async fn read(mut response: Response, now: Time, within: Duration) -> Reply {
     let status = response.status().as_u16();
     let wait = response.headers().get(RETRY_AFTER);
     let wait = wait.and_then(|value| retry_after(value.to_str().ok()?, now));
     let mut body = Vec::new();
+    let read_body = async {
+        while body.len() < ANSWER_MAX
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            let room = ANSWER_MAX - body.len();
+            body.extend_from_slice(&chunk[..chunk.len().min(room)]);
+        }
+    };
     // The status counts; a body that breaks off or never ends changes nothing.
-    while body.len() < ANSWER_MAX
-        && let Ok(Some(chunk)) = response.chunk().await
-    {
-        let room = ANSWER_MAX - body.len();
-        body.extend_from_slice(&chunk[..chunk.len().min(room)]);
-    }
+    let _ = tokio::time::timeout(within, read_body).await;
     Reply {
         status,
         retry_after: wait,

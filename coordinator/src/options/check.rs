@@ -7,8 +7,10 @@ use vigilmon_common::decide::Constants;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::redact::Secret;
+use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url};
 use vigilmon_runtime::files;
+use vigilmon_runtime::proxy;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 
@@ -47,6 +49,9 @@ pub(super) fn check(
     let allow = file.texts("addresses.allow");
     let allow = all_over("--allow-net", &flags.allow_net, allow);
     let allow_net = parse::networks(&allow, &mut problems);
+    let mut proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
+    let remote_dns = file.truth("proxy.remote_dns").map(|given| given.value);
+    proxy.remote_dns = flags.proxy_remote_dns.or(remote_dns).unwrap_or(false);
     let http_files = [&daemon.http_tls_cert_file, &daemon.http_tls_key_file];
     let http_certificate = certificate("http", http_files, &mut file, &mut problems);
     let grpc_files = [&daemon.grpc_tls_cert_file, &daemon.grpc_tls_key_file];
@@ -60,6 +65,8 @@ pub(super) fn check(
     let alive = alive(flags, &mut file).map_err(|found| problems.extend(found));
     let hold = file.text_under("--flap-hold", &flags.flap_hold, "decisions.flap_hold");
     let hold = hold.and_then(|given| flap_hold(given, &mut problems));
+    let min_free_space = min_free_space(flags, &mut file, &mut problems);
+    let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -69,6 +76,8 @@ pub(super) fn check(
         store: store.unwrap_or_default(),
         keys: keys.map(|given| given.value),
         allow_missing_history: flags.allow_missing_history,
+        min_free_space,
+        store_alert_after,
         advertise,
         http,
         grpc,
@@ -81,6 +90,7 @@ pub(super) fn check(
         regions,
         display_names,
         allow_net,
+        proxy,
         smtp,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
@@ -97,6 +107,38 @@ fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> 
     };
     problems.add(place, message, "use 0s to 24h, such as 20m");
     None
+}
+
+fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> MinFree {
+    let given = file.text_under(
+        "--min-free-space",
+        &flags.min_free_space,
+        "store.min_free_space",
+    );
+    let Some(Given { value, place }) = given else {
+        return MinFree::default();
+    };
+    value.parse::<MinFree>().unwrap_or_else(|error| {
+        problems.add(
+            place,
+            format!("`{value}` is not a valid amount"),
+            error.to_string(),
+        );
+        MinFree::default()
+    })
+}
+
+fn store_alert_after(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Duration {
+    let flag = "--store-alert-after";
+    let given = file.text_under(flag, &flags.store_alert_after, "store.alert_after");
+    let Given { value, place } = or(flag, given, "1m");
+    let delay = duration::parse(&value).unwrap_or_default();
+    // A shorter delay would report an ordinary failover.
+    if !(10..=86_400).contains(&delay.as_secs()) {
+        let message = format!("`{value}` is not a valid delay");
+        problems.add(place, message, "use 10s to 1d, such as 1m");
+    }
+    delay
 }
 
 fn owners(given: Option<usize>, problems: &mut Problems) -> usize {

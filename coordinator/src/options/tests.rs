@@ -43,6 +43,18 @@ fn all_that_is_wrong_with_flags_is_said_at_once() {
 }
 
 #[test]
+fn storage_alert_settings_have_defaults_and_limits() {
+    let check = |text| check::check(&DaemonFlags::default(), file(text));
+    let values =
+        |text| check(text).map(|(it, _)| (it.min_free_space, it.store_alert_after.as_secs()));
+    assert_eq!(values("").unwrap(), (MinFree::Percent(10), 60));
+    let valid = "[store]\nmin_free_space = '2GB'\nalert_after = '5m'";
+    assert_eq!(values(valid).unwrap(), (MinFree::Bytes(2_000_000_000), 300));
+    let invalid = "[store]\nmin_free_space = '90%'\nalert_after = '1s'";
+    assert_eq!(fields(&values(invalid).unwrap_err()).len(), 2);
+}
+
+#[test]
 fn a_whole_file_is_understood() {
     let text = r#"
         data_dir = "/var/lib/vigilmon"

@@ -11,10 +11,10 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
 use vigilmon_common::text;
-use vigilmon_runtime::files;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::tls;
+use vigilmon_runtime::{files, proxy};
 
 use super::{Flags, Plan, Surroundings};
 use crate::check::references;
@@ -43,6 +43,7 @@ pub(super) fn check(
     let token = check_token(&flags.token_file, around, in_file, &mut problems);
     let ca = file.path_under("--ca-file", &flags.ca_file, "ca_file");
     let ca = ca.and_then(|path| check_ca(path, &mut problems));
+    let proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
     let allow = file.texts("addresses.allow");
     let allow = all_over("--allow-net", &flags.allow_net, allow);
     let addresses = check_allow(&allow, &mut problems);
@@ -66,7 +67,7 @@ pub(super) fn check(
         return Err(problems);
     };
     let options = Options {
-        coordinators,
+        coordinators: coordinators.with_proxy(proxy),
         region,
         name,
         token,

@@ -1,12 +1,19 @@
 //! How an agent reaches a coordinator.
 
 use std::io;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use http::Uri;
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tonic::codegen::{BoxFuture, Service};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use url::{Host, Url};
+use vigilmon_common::proxy::{Proxy, authority};
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
+use vigilmon_runtime::proxy::{self, TunnelError};
 use vigilmon_runtime::tls;
 
 use crate::options::Options;
@@ -45,7 +52,7 @@ pub enum InvalidLink {
 /// Dials the coordinators in turn.
 #[derive(Debug)]
 pub(crate) struct Dialer {
-    endpoints: Vec<Endpoint>,
+    endpoints: Vec<(Endpoint, Option<Tunnel>)>,
     token: MetadataValue<Ascii>,
     attempts: usize,
 }
@@ -54,7 +61,30 @@ pub(crate) struct Dialer {
 #[derive(Clone, Debug)]
 pub(crate) struct Road {
     endpoint: Endpoint,
+    tunnel: Option<Tunnel>,
     token: MetadataValue<Ascii>,
+}
+
+/// Connects to one coordinator through a proxy. TLS runs inside the tunnel.
+#[derive(Clone, Debug)]
+struct Tunnel {
+    proxy: Proxy,
+    target: String,
+}
+
+impl Service<Uri> for Tunnel {
+    type Response = TokioIo<TcpStream>;
+    type Error = TunnelError;
+    type Future = BoxFuture<Self::Response, TunnelError>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TunnelError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Uri) -> Self::Future {
+        let Self { proxy, target } = self.clone();
+        Box::pin(async move { proxy::tunnel(&proxy, &target).await.map(TokioIo::new) })
+    }
 }
 
 impl Dialer {
@@ -68,8 +98,15 @@ impl Dialer {
         let mut token: MetadataValue<Ascii> = token.parse().map_err(|_| InvalidLink::Token)?;
         token.set_sensitive(true);
         let urls = options.coordinators.as_slice().iter();
-        let endpoints: Result<_, _> = urls
-            .map(|url| endpoint(url, options.ca.as_deref()))
+        let tunnel = |url: &Url| {
+            let proxy = options.coordinators.proxy().proxy_for(url)?.clone();
+            Some(Tunnel {
+                proxy,
+                target: authority(url),
+            })
+        };
+        let endpoints: Result<_, InvalidLink> = urls
+            .map(|url| Ok((endpoint(url, options.ca.as_deref())?, tunnel(url))))
             .collect();
         Ok(Self {
             endpoints: endpoints?,
@@ -80,10 +117,11 @@ impl Dialer {
 
     /// The coordinator whose turn it is.
     pub(crate) fn next(&mut self) -> Road {
-        let endpoint = self.endpoints[self.attempts % self.endpoints.len()].clone();
+        let (endpoint, tunnel) = self.endpoints[self.attempts % self.endpoints.len()].clone();
         self.attempts = self.attempts.wrapping_add(1);
         Road {
             endpoint,
+            tunnel,
             token: self.token.clone(),
         }
     }
@@ -95,13 +133,41 @@ impl Road {
     }
 
     pub(crate) async fn open(&self) -> Result<AgentServiceClient<Channel>, String> {
-        let channel = tokio::time::timeout(CONNECT_WITHIN, self.endpoint.connect())
+        let channel = tokio::time::timeout(CONNECT_WITHIN, self.connect())
             .await
-            .map_err(|_| format!("connection timed out after {}s", CONNECT_WITHIN.as_secs()))?
-            .map_err(|error| why(&error))?;
+            .map_err(|_| {
+                self.with_proxy_name(format!(
+                    "connection timed out after {}s",
+                    CONNECT_WITHIN.as_secs()
+                ))
+            })?
+            .map_err(|error| {
+                if root_cause(&error).is::<TunnelError>() {
+                    innermost(&error)
+                } else {
+                    self.with_proxy_name(why(&error))
+                }
+            })?;
         Ok(AgentServiceClient::new(channel)
             .max_decoding_message_size(MESSAGE_MAX)
             .max_encoding_message_size(MESSAGE_MAX))
+    }
+
+    async fn connect(&self) -> Result<Channel, tonic::transport::Error> {
+        let Some(tunnel) = self.tunnel.clone() else {
+            return self.endpoint.connect().await;
+        };
+        // With a custom connector, this timeout also covers the tunnel and TLS. It only applies
+        // to tonic's own reconnects, because the one in `open` is shorter.
+        let endpoint = self.endpoint.clone().connect_timeout(CONNECT_WITHIN * 2);
+        Box::pin(endpoint.connect_with_connector(tunnel)).await
+    }
+
+    fn with_proxy_name(&self, error: String) -> String {
+        match &self.tunnel {
+            Some(Tunnel { proxy, .. }) => format!("{error} (through proxy {proxy})"),
+            None => error,
+        }
     }
 
     /// A call that shows the token.
@@ -160,14 +226,20 @@ fn why(error: &(dyn std::error::Error + 'static)) -> String {
 
 /// The last cause: what tonic wraps says `transport error` and no more.
 fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut error = error;
-    while let Some(cause) = error.source() {
-        error = cause;
-    }
+    let error = root_cause(error);
     match error.downcast_ref::<io::Error>().map(io::Error::kind) {
         Some(io::ErrorKind::TimedOut) => {
             format!("connection timed out after {}s", ACCEPT_WITHIN.as_secs())
         }
         _ => error.to_string(),
     }
+}
+
+fn root_cause<'a>(
+    mut error: &'a (dyn std::error::Error + 'static),
+) -> &'a (dyn std::error::Error + 'static) {
+    while let Some(cause) = error.source() {
+        error = cause;
+    }
+    error
 }

@@ -5,7 +5,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::schedule::{self, Ask, Assignment, Target};
 use vigilmon_common::session::agent::{self, Change, Effect, RunNow, What};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
-use vigilmon_common::session::messages::{AgentMessage, Health, Leave};
+use vigilmon_common::session::messages::{AgentMessage, ClockReport, Health, Leave};
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 use vigilmon_runtime::random;
 
@@ -81,6 +81,10 @@ impl<P: Probe> Runner<P> {
                 skipped: load.skipped,
                 lateness_max: load.lateness_max,
                 faults: self.probe.faults(),
+                clock: Some(ClockReport {
+                    system_time: self.clock.system_time(),
+                    lead_millis: self.clock_lead_millis,
+                }),
                 ..std::mem::take(&mut pulse.health)
             };
         }

@@ -136,6 +136,45 @@ async fn what_was_not_acked_comes_over_backfill_after_a_reconnect() {
 }
 
 #[tokio::test]
+async fn an_agent_that_is_stopped_while_reconnecting_still_delivers_its_results() {
+    let mut fake = Fake::start().await;
+    let (agent, _supervisor) = start(&fake, TOKEN);
+    let mut session = fake.session().await;
+    session.welcome(Sync::Snapshot).await;
+    session
+        .assign(vec![monitor(1, "https://up.example/").into()])
+        .await;
+    session.result().await;
+    drop(session);
+    let session = fake.session().await;
+    let deliver = async {
+        session.welcome(Sync::Resume).await;
+        let mut backfill = fake.backfill().await;
+        assert_eq!(backfill.results().await.len(), 1);
+        backfill.ack(1).await;
+    };
+    assert!(tokio::join!(agent.stop(), deliver).0);
+}
+
+#[tokio::test]
+async fn keepalives_compare_the_system_clock_with_the_coordinators() {
+    let mut fake = Fake::start().await;
+    let (_agent, _supervisor) = start(&fake, TOKEN);
+    let mut session = fake.session().await;
+    session.welcome(Sync::Snapshot).await;
+    let clock = session.hear(|message| match message {
+        Message::Pulse(pulse) => pulse.health?.clock,
+        _ => None,
+    });
+    let clock = clock.await;
+    // The fake coordinator's clock shows the Unix epoch.
+    assert!(
+        (1..=clock.system_time_ms).contains(&clock.lead_ms),
+        "{clock:?}"
+    );
+}
+
+#[tokio::test]
 async fn a_check_asked_for_with_an_inline_specification_is_answered() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);

@@ -229,3 +229,57 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
     assert!(rows.iter().all(|row| row["outcome"] != "down"), "{rows:#?}");
     assert_eq!(scene.told("site"), Vec::<String>::new());
 }
+
+#[test]
+fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names() {
+    let scene = Scene::start();
+    let start = |n: usize| {
+        let name = format!("pod-{n}");
+        let agent = Agent::start_with(&scene.up, REGION, &[("VIGILMON_NAME", &name)]);
+        wait::until_a_command_says("the new agent is connected", SOON, || {
+            let agents = scene.cli.rows(&["agent", "list"]);
+            let mut named = agents.iter().filter(|row| row["name"] == name.as_str());
+            named.any(|row| row["state"] == "connected")
+        });
+        agent
+    };
+    let mut agent = start(0);
+    let target = Target::start();
+    let monitors = ["one", "two", "three"];
+    for name in monitors {
+        let timing = ["--every", "5s", "--timeout", "5s", "--regions", REGION];
+        let url = target.url();
+        let add = ["monitor", "add", name, "--http", &url];
+        scene.cli.ok(&[&add[..], &timing].concat());
+        scene.wait_for_status(name, "up");
+    }
+    for (n, signal) in (1..).zip([Signal::TERM, Signal::KILL, Signal::TERM, Signal::KILL]) {
+        let mut old = std::mem::replace(&mut agent, start(n));
+        old.process().signal(signal);
+        old.process().wait(SOON);
+    }
+    target.behave(Behaviour::status(503));
+    for name in monitors {
+        scene.wait_for("incident.opened", name);
+        assert_eq!(scene.told(name), ["incident.opened"]);
+    }
+}
+
+#[test]
+fn doctor_reports_agents_that_share_a_name_and_token() {
+    let scene = Scene::start();
+    let mut agent = Agent::start_with(&scene.up, REGION, &[("VIGILMON_NAME", "twin")]);
+    wait::until_true("the first process is connected", SOON, || {
+        agent.process().log().contains("session established")
+    });
+    for _ in 0..3 {
+        let twin = agent.duplicate();
+        // The displaced process exits, and its supervisor would start another.
+        std::mem::replace(&mut agent, twin).process().wait(SOON);
+    }
+    let report = scene.cli.run(&["doctor"]).out;
+    assert!(
+        report.contains("several processes run as twin in sa-east"),
+        "{report}"
+    );
+}

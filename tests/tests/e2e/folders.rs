@@ -14,6 +14,8 @@ use vigilmon_tests::wait;
 
 use crate::scene::SOON;
 
+mod disk_alerts;
+
 /// Room enough to start, and soon filled.
 const SMALL: u64 = 256 << 20;
 

@@ -24,6 +24,7 @@ mod enumeration;
 mod evidence;
 mod examples;
 mod flapping;
+mod handover;
 mod invariants;
 mod manual;
 mod opening;

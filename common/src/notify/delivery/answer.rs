@@ -134,6 +134,8 @@ pub struct Failure {
     pub text: String,
     /// How long the receiver asked to be left alone.
     pub retry_after: Option<Duration>,
+    /// Whether the service responded with an HTTP 4xx status.
+    pub is_client_error: bool,
 }
 
 /// Whether a further attempt can help.
@@ -167,6 +169,7 @@ impl Failure {
             kind,
             text: text.into(),
             retry_after: None,
+            is_client_error: false,
         }
     }
 }
@@ -192,6 +195,7 @@ impl Answer {
             kind,
             text,
             retry_after,
+            is_client_error: matches!(status, 400..=499),
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Which rows share an attempt in a storm.
 
+use super::rate_limit::connection_limit;
 use super::{ChannelId, Delivery, Destination, Row, RowSubject, Step, Throttle, Time, next_at};
 use crate::notify::channel::Channel;
 
@@ -12,6 +13,8 @@ impl Delivery {
         // Notifications for a disabled channel go to its fallback without waiting for a digest.
         let enabled = channel.filter(|it| it.disabled.is_none());
         self.set_takes_digests(id, enabled.is_some_and(|it| it.kind.takes_digests()));
+        let connections = enabled.and_then(|it| connection_limit(&it.kind));
+        self.queues.set_connection_limit(id, connections);
         let limit = enabled.and_then(|it| it.kind.rate_limit());
         if limit != self.throttles.get(&id).map(|it| it.limit) {
             match limit {
@@ -32,12 +35,13 @@ impl Delivery {
         }
     }
 
-    /// When a row is tried at the earliest, with the wait for a digest.
+    /// When a row is tried at the earliest, with the wait for a digest or the channel's backoff.
     #[must_use]
     pub fn next_attempt(&self, row: &Row) -> Time {
         let digest = self.queues.next_digest(&Destination::of(row));
         let digest = digest.filter(|_| self.is_paced(row));
-        digest.map_or(row.next_at, |at| at.max(row.next_at))
+        let held = digest.max(self.queues.backed_off_until(row));
+        held.map_or(row.next_at, |at| at.max(row.next_at))
     }
 
     fn is_paced(&self, row: &Row) -> bool {

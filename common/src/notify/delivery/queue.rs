@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::pace::Pace;
+use super::rejections::Rejections;
 use crate::id::ChannelId;
 use crate::notify::row::{Row, RowSubject};
 use crate::time::Time;
@@ -79,6 +80,9 @@ pub(super) struct ChannelQueue {
     /// The same of tests, which wait for no digest.
     tests: BTreeSet<(Time, u64)>,
     pub(super) pace: Pace,
+    pub(super) rejections: Rejections,
+    /// The number of concurrent requests that the service allows, if it has a limit.
+    pub(super) connection_limit: Option<usize>,
     in_flight: usize,
     pending: usize,
 }
@@ -89,17 +93,25 @@ impl ChannelQueue {
             Some(_) => 1,
             None => limits.per_channel,
         };
-        self.in_flight < room
+        self.in_flight < room.min(self.connection_limit.unwrap_or(room))
     }
 
     /// When it wants to start its next attempt, slots permitting.
     fn next_start(&self) -> Option<Time> {
-        let due = match (self.tests.first(), self.due.first()) {
-            (Some((due, _)), _) => Some(*due),
-            (None, Some((due, _))) => self.pace.next_digest().max(Some(*due)),
-            (None, None) => return None,
+        let due = match self.tests.first() {
+            Some((due, _)) => Some(*due),
+            None => self
+                .pace
+                .next_digest()
+                .max(Some(self.rejections.next_start(&self.due)?)),
         };
         due.max(self.held_until)
+    }
+
+    fn pop_next(&mut self, now: Time) -> Option<(Time, u64)> {
+        self.tests
+            .pop_first()
+            .or_else(|| self.due.take(&self.rejections.pick(&self.due, now)?))
     }
 }
 
@@ -163,6 +175,7 @@ impl Queues {
             queue.failing_since = queue.failing_since.map(|at| at.moved(by_millis));
             queue.held_until = queue.held_until.map(|at| at.moved(by_millis));
             queue.pace.clock_set(by_millis);
+            queue.rejections.clock_set(by_millis);
             for due in [&mut queue.due, &mut queue.tests] {
                 *due = due
                     .iter()
@@ -200,6 +213,7 @@ impl Queues {
         let key = key(row);
         let queue = self.queue(&key.1);
         queue.pending = queue.pending.saturating_sub(1);
+        queue.rejections.forget(row.id);
         if let Some(line) = self.lines.get_mut(&key) {
             line.rows.remove(&(row.seq, row.id));
         }
@@ -257,6 +271,20 @@ impl Queues {
         self.queues.get(to)?.pace.next_digest()
     }
 
+    /// The earliest attempt of a row while its channel is backed off.
+    pub(super) fn backed_off_until(&self, row: &Row) -> Option<Time> {
+        let queue = self.queues.get(&Destination::of(row))?;
+        let is_test = matches!(row.subject, RowSubject::Test(_));
+        queue.rejections.not_before(row.id).filter(|_| !is_test)
+    }
+
+    pub(super) fn set_connection_limit(&mut self, channel: ChannelId, limit: Option<usize>) {
+        let to = Destination::whole(channel);
+        if limit.is_some() || self.queues.contains_key(&to) {
+            self.queue(&to).connection_limit = limit;
+        }
+    }
+
     /// Whether any row about this is in line.
     pub(super) fn any_of(&self, subject: &RowSubject) -> bool {
         let lowest = Destination::whole(ChannelId::from_bytes([0; 16]));
@@ -287,7 +315,7 @@ impl Queues {
         let (_, to) = starts.min_by_key(|(start, _)| *start)?;
         let to = to.clone();
         let queue = self.queue(&to);
-        let (_, id) = queue.tests.pop_first().or_else(|| queue.due.pop_first())?;
+        let (_, id) = queue.pop_next(now)?;
         queue.in_flight += 1;
         self.in_flight += 1;
         if to.receiver.is_some() {

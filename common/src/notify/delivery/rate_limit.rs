@@ -7,11 +7,17 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use url::Url;
+
 use super::pace::LONG_GAP;
+use crate::notify::channel::ChannelKind;
 use crate::time::Time;
 
 /// Messages left unused for test notifications, which are never delayed, and for network jitter.
 const HEADROOM: usize = 2;
+
+/// Concurrent connections allowed by services that are reached with a webhook template.
+const CONNECTION_LIMITS: [(&str, usize); 1] = [("api.pushover.net", 2)];
 
 /// The number of messages that a service allows in any sliding window.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -60,4 +66,14 @@ impl Throttle {
         let unreserved = self.limit.messages.saturating_sub(digests);
         unreserved.saturating_sub(HEADROOM)
     }
+}
+
+/// The number of concurrent requests that a channel's service allows, if it is known to have a limit.
+pub(super) fn connection_limit(kind: &ChannelKind) -> Option<usize> {
+    let ChannelKind::Webhook { shown, .. } = kind else {
+        return None;
+    };
+    let url = Url::parse(shown).ok()?;
+    let mut limits = CONNECTION_LIMITS.into_iter();
+    limits.find_map(|(host, limit)| (url.domain() == Some(host)).then_some(limit))
 }

@@ -126,7 +126,9 @@ pub(crate) async fn run(
             };
             let agent = client.fleet().revoke_agent(request).await?.into_inner();
             let text = format!("revoked {} in region {}", agent.name, agent.region);
-            Ok(done(format, &text, &agent_json(&agent)))
+            let code = done(format, &text, &agent_json(&agent));
+            warn(&agent.warning);
+            Ok(code)
         }
         AgentCommand::Token(command) => token(command, client, format).await,
     }
@@ -161,6 +163,7 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
             for line in new_region(&token, &known) {
                 output::note(&line);
             }
+            warn(&token.warning);
             Ok(exit::DONE)
         }
         TokenCommand::List => {
@@ -189,12 +192,20 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
                 .revoke_agent_token(request)
                 .await?
                 .into_inner();
-            Ok(done(
+            let code = done(
                 format,
                 &format!("revoked {}", token.id),
                 &token_json(&token),
-            ))
+            );
+            warn(&token.warning);
+            Ok(code)
         }
+    }
+}
+
+fn warn(warning: &str) {
+    if !warning.is_empty() {
+        output::note(&format!("warning: {warning}"));
     }
 }
 

@@ -400,6 +400,18 @@ impl<'a> Told<'a> {
     }
 }
 
+/// Prints changes in the format of `apply`, or of `diff` if they were not `applied`.
+pub(super) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: bool, format: Format) {
+    let told = Told {
+        steps,
+        unchanged,
+        secrets: &[],
+        unheard: None,
+        applied,
+    };
+    tell(&told, format);
+}
+
 fn tell(told: &Told<'_>, format: Format) {
     match format {
         Format::Table => output::lines(&told.lines()),

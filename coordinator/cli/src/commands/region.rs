@@ -1,5 +1,6 @@
 //! `vigilmon region …`
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
@@ -8,6 +9,8 @@ use super::done;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
+
+mod reassign;
 
 /// What is done with regions.
 #[derive(Debug, Subcommand)]
@@ -20,6 +23,40 @@ pub(crate) enum RegionCommand {
     Set(SetArgs),
     /// Remove a region that no monitor, agent or agent token uses
     Remove(Id),
+    /// Add a region to all monitors
+    #[command(after_help = "Examples:\n  \
+        vigilmon region assign eu-west --dry-run\n  \
+        vigilmon region assign eu-west --label team=web")]
+    Assign(AssignArgs),
+    /// Remove a region from all monitors
+    ///
+    /// Nothing changes if any monitor would be left with no regions, or with fewer than its quorum.
+    Unassign(AssignArgs),
+    /// Replace a region with another in all monitors that use it
+    Replace(ReplaceArgs),
+}
+
+/// A region to add to monitors or to remove from them.
+#[derive(Args, Debug)]
+pub(crate) struct AssignArgs {
+    /// Region ID
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    name: String,
+    #[command(flatten)]
+    options: reassign::Options,
+}
+
+/// A region and its replacement. An empty ID is rejected because it would select another operation.
+#[derive(Args, Debug)]
+pub(crate) struct ReplaceArgs {
+    /// ID of the region to remove from the monitors
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    old: String,
+    /// ID of the region to add in its place
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    new: String,
+    #[command(flatten)]
+    options: reassign::Options,
 }
 
 /// A new region.
@@ -99,6 +136,15 @@ pub(crate) async fn run(
             client.fleet().delete_region(request).await?;
             let value = json!({ "region": name, "removed": true });
             Ok(done(format, &format!("removed {name}"), &value))
+        }
+        RegionCommand::Assign(args) => {
+            reassign::run("", &args.name, &args.options, client, format).await
+        }
+        RegionCommand::Unassign(args) => {
+            reassign::run(&args.name, "", &args.options, client, format).await
+        }
+        RegionCommand::Replace(args) => {
+            reassign::run(&args.old, &args.new, &args.options, client, format).await
         }
     }
 }

@@ -188,7 +188,10 @@ async fn serve(
         agents.spawn("demo job", Policy::BestEffort, run);
     }
     let refused = match wanted {
-        Some(wanted) => apply(wanted, &app.context).await.err(),
+        Some(wanted) => {
+            wait_for_sessions(&started).await;
+            apply(wanted, &app.context).await.err()
+        }
         None => None,
     };
     if refused.is_none() {
@@ -299,6 +302,19 @@ async fn connected(app: &App, regions: &[Region], agents: &[Agent]) {
         }
         app.readiness.there(&agent_of(region));
     }
+}
+
+/// Gives the agents time to connect, so that `apply` does not warn about regions without agents.
+async fn wait_for_sessions(agents: &[Agent]) {
+    const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
+    let all = async {
+        for agent in agents {
+            // If the agent has ended, the supervisor reports it.
+            let _ = agent.status().wait_for(|status| status.connected).await;
+        }
+    };
+    // After the timeout, the warning is accurate.
+    let _ = tokio::time::timeout(TIMEOUT, all).await;
 }
 
 /// Where a listener is reached from this machine.

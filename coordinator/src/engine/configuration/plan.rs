@@ -61,6 +61,8 @@ pub struct Plan {
     pub status_pages: Vec<Save<StatusPage>>,
     /// How many objects were named that stay as they are.
     pub unchanged: usize,
+    /// The detail of its audit entries. Defaults to `apply`.
+    pub audit_detail: Option<String>,
 }
 
 impl Plan {

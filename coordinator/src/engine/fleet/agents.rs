@@ -1,11 +1,9 @@
 //! Agents that come and go.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vigilmon_common::decide::AgentStatus;
-use vigilmon_common::fleet::assignment::KEEPS_SHARE;
 use vigilmon_common::fleet::presence;
 use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::monitor::Monitor;
@@ -51,23 +49,20 @@ impl Fleet {
             }
             .into());
         }
-        self.assignments.set_agent(agent, &arrival.region, None);
+        self.assignments.connect(agent, &arrival.region, now);
         let can_else = self
             .assignments
             .set_capabilities(agent, &arrival.capabilities);
-        // Where the agent was here a moment ago, nothing else moves.
-        let returns = former
-            .as_ref()
-            .is_some_and(|f| f.session.is_some() || now.since(f.since) < KEEPS_SHARE);
+        let outdated = self.assignments.outdated_regions(now);
         let mut reassigned = Reassigned::default();
-        if !returns || can_else || self.assignments.count(agent) == 0 {
+        if can_else || outdated.contains(&arrival.region) {
             reassigned = self.reassign_region(&arrival.region, now);
         }
         let record = self.record(&arrival, former.as_ref(), now);
         let mut changes = vec![Change::PutAgent(record.clone())];
         changes.extend(reassigned.changes.iter().cloned());
         self.commit(changes).await?;
-        self.enter(agent, arrival.session, record, sender, now);
+        self.enter(&arrival, record, sender, now);
         // The snapshot below has this agent's part already; the delta would not fit.
         reassigned.deltas.retain(|(to, _)| *to != agent);
         // First who is no longer assigned: the newcomer takes their place.
@@ -96,12 +91,12 @@ impl Fleet {
 
     fn enter(
         &self,
-        agent: AgentId,
-        session: SessionId,
+        arrival: &Arrival,
         record: AgentRecord,
         sender: mpsc::Sender<ToAgent>,
         now: Time,
     ) {
+        let (agent, session) = (record.id, arrival.session);
         let revision = self.assignments.revision_of(agent);
         self.context
             .dispatch
@@ -109,7 +104,16 @@ impl Fleet {
         let mut view = AgentView::lost(record, now);
         view.session = Some(session);
         view.monitors = self.assignments.count(agent);
-        self.directory.write().agents_mut().insert(agent, view);
+        let mut directory = self.directory.write();
+        let mut had_session = false;
+        if let Some(former) = directory.agents_mut().remove(&agent) {
+            had_session = former.session.is_some();
+            view.takeovers = former.takeovers;
+            view.clock = former.clock;
+            view.clock.reconnected();
+        }
+        view.takeovers.connected(arrival.boot, had_session, now);
+        directory.agents_mut().insert(agent, view);
     }
 
     /// All that an agent is to check, and the revision of it.
@@ -160,25 +164,17 @@ impl Fleet {
     pub(super) async fn tick(&mut self) -> anyhow::Result<()> {
         self.follow_clock();
         let now = self.context.clock.now();
-        let due: BTreeSet<Region> = {
-            let mut directory = self.directory.write();
-            let overdue = |a: &&mut AgentView| {
-                a.session.is_none() && !a.share_lost && now.since(a.since) >= KEEPS_SHARE
-            };
-            let mut due = BTreeSet::new();
-            for view in directory.agents_mut().values_mut().filter(overdue) {
-                view.share_lost = true;
-                due.insert(view.record.region.clone());
-            }
-            due
-        };
-        for region in due {
+        // Reassigning here and not in `disconnect` moves nothing when all sessions close together.
+        for region in self.assignments.outdated_regions(now) {
             let reassigned = self.reassign_region(&region, now);
             if !reassigned.changes.is_empty() {
                 store(self.commit(reassigned.changes.clone()).await)?;
                 self.announce(reassigned).await;
             }
         }
+        store(self.record_departures(now).await)?;
+        store(self.remove_departed(now).await)?;
+        store(self.review_clock_skew(now).await)?;
         let effects = self.presence.due(now);
         store(self.presence_effects(effects, now).await)?;
         store(self.review_quarantine(now).await)?;
@@ -195,7 +191,7 @@ impl Fleet {
                 .collect()
         };
         self.assignments
-            .reassign(monitors.iter().map(Arc::as_ref), &[], now)
+            .reassign_region(region, monitors.iter().map(Arc::as_ref), now)
     }
 
     pub(super) async fn tell_agent_status(&mut self, agent: AgentId, status: AgentStatus) {
@@ -232,3 +228,6 @@ pub(super) fn store(result: Result<(), Failure>) -> anyhow::Result<()> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -114,10 +114,11 @@ impl Fleet {
 /// What is committed: each object with its audit entry.
 fn changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
     let mut changes = Vec::new();
+    let detail = plan.audit_detail.as_deref().unwrap_or("apply");
     let mut enter = |change: Change, kind: &str, what: &str, id: String, name: &str| {
         changes.push(change);
         let (action, object) = (format!("{kind}.{what}"), format!("{kind} {id}"));
-        changes.push(audit::entry(by, &action, &object, name, "apply", now));
+        changes.push(audit::entry(by, &action, &object, name, detail, now));
     };
     for save in &plan.regions {
         let id = save.now.region.to_string();

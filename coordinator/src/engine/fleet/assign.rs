@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use vigilmon_common::decide::AgentStatus;
-use vigilmon_common::fleet::assignment::{Candidate, choose, eligible};
+use vigilmon_common::fleet::pool::{Member, Pool, RECONNECT_GRACE, last_to_leave};
 use vigilmon_common::id::{AgentId, Epoch, MonitorId};
 use vigilmon_common::identity::AssignmentDigest;
 use vigilmon_common::monitor::Monitor;
@@ -25,7 +25,10 @@ type Deltas = BTreeMap<AgentId, (Vec<Assigned>, Vec<MonitorId>)>;
 #[derive(Debug, Default)]
 struct Of {
     region: Option<Region>,
+    first_seen: Option<Time>,
     lost_since: Option<Time>,
+    /// Until when it is expected to reconnect after its whole region was disconnected.
+    awaited_until: Option<Time>,
     revoked: bool,
     /// What it can do; monitors that need more go to others.
     capabilities: Vec<String>,
@@ -52,6 +55,8 @@ pub(crate) struct Assignments {
     revision: u64,
     agents: BTreeMap<AgentId, Of>,
     checked_by: HashMap<MonitorId, Vec<AgentId>>,
+    /// The pool from which all monitors of a region were assigned. Absent if they differ.
+    applied: HashMap<Region, Pool>,
 }
 
 impl Assignments {
@@ -62,6 +67,7 @@ impl Assignments {
             revision,
             agents: BTreeMap::new(),
             checked_by: HashMap::new(),
+            applied: HashMap::new(),
         }
     }
 
@@ -74,6 +80,66 @@ impl Assignments {
         });
         of.region = Some(region.clone());
         of.lost_since = lost;
+        of.awaited_until = None;
+    }
+
+    /// Records when a known agent connected for the first time.
+    pub(crate) fn set_first_seen(&mut self, agent: AgentId, first_seen: Time) {
+        if let Some(of) = self.agents.get_mut(&agent) {
+            // The clock may have been set back since the time was stored.
+            of.first_seen = Some(of.lost_since.map_or(first_seen, |at| at.min(first_seen)));
+        }
+    }
+
+    /// Marks an agent as connected. If it is the first to return after its whole region was
+    /// disconnected, the others are awaited.
+    pub(super) fn connect(&mut self, agent: AgentId, region: &Region, now: Time) {
+        let members = self.members_by_region(now).remove(region);
+        let last = last_to_leave(&members.unwrap_or_default());
+        if last.contains(&agent) {
+            for other in &last {
+                if let Some(of) = self.agents.get_mut(other) {
+                    of.awaited_until = Some(now + RECONNECT_GRACE);
+                }
+            }
+        }
+        let is_new = !self.agents.contains_key(&agent);
+        self.set_agent(agent, region, None);
+        if is_new {
+            self.set_first_seen(agent, now);
+        }
+    }
+
+    /// Whether a disconnected agent is expected to reconnect shortly.
+    pub(super) fn is_awaited(&self, agent: AgentId, now: Time) -> bool {
+        let of = self.agents.get(&agent);
+        of.is_some_and(|of| of.awaited_until > Some(now))
+    }
+
+    /// Removes an agent that has no monitors.
+    pub(super) fn remove(&mut self, agent: AgentId) {
+        self.agents.remove(&agent);
+    }
+
+    /// The regions whose agents have changed since all of their monitors were assigned, sorted.
+    pub(super) fn outdated_regions(&self, now: Time) -> Vec<Region> {
+        let mut pools = self.pools(now);
+        pools.retain(|region, pool| self.applied.get(region) != Some(pool));
+        pools.into_keys().collect()
+    }
+
+    /// Reassigns `monitors`, which must be all the monitors of `region`.
+    pub(super) fn reassign_region<'a>(
+        &mut self,
+        region: &Region,
+        monitors: impl IntoIterator<Item = &'a Monitor>,
+        now: Time,
+    ) -> Reassigned {
+        let reassigned = self.reassign(monitors, &[], now);
+        if let Some(pool) = self.pools(now).remove(region) {
+            self.applied.insert(region.clone(), pool);
+        }
+        reassigned
     }
 
     /// What a known agent can do; says whether that changed. The next reassignment goes by it.
@@ -89,7 +155,13 @@ impl Assignments {
     /// The wall clock was set forward by so many milliseconds: agents are lost for as long as before.
     pub(crate) fn clock_set(&mut self, by_millis: i64) {
         for of in self.agents.values_mut() {
-            of.lost_since = of.lost_since.map(|at| at.moved(by_millis));
+            for at in [
+                &mut of.first_seen,
+                &mut of.lost_since,
+                &mut of.awaited_until,
+            ] {
+                *at = at.map(|at| at.moved(by_millis));
+            }
         }
     }
 
@@ -157,7 +229,9 @@ impl Assignments {
         gone: &[MonitorId],
         now: Time,
     ) -> Reassigned {
-        let by_region = self.eligible_by_region(now);
+        let by_region = self.pools(now);
+        self.applied
+            .retain(|region, pool| by_region.get(region) == Some(pool));
         let mut out = Reassigned::default();
         let mut deltas: Deltas = BTreeMap::new();
         for monitor in monitors {
@@ -172,23 +246,25 @@ impl Assignments {
         out
     }
 
-    fn eligible_by_region(&self, now: Time) -> HashMap<Region, Vec<AgentId>> {
-        let mut candidates: HashMap<Region, Vec<Candidate>> = HashMap::new();
+    fn members_by_region(&self, now: Time) -> BTreeMap<Region, Vec<Member>> {
+        let mut members: BTreeMap<Region, Vec<Member>> = BTreeMap::new();
         for (&agent, of) in self.agents.iter().filter(|(_, of)| !of.revoked) {
             if let Some(region) = &of.region {
-                let candidate = Candidate {
+                members.entry(region.clone()).or_default().push(Member {
                     agent,
+                    first_seen: of.first_seen.unwrap_or(Time::EPOCH),
                     lost_since: of.lost_since,
-                };
-                candidates
-                    .entry(region.clone())
-                    .or_default()
-                    .push(candidate);
+                    awaited: self.is_awaited(agent, now),
+                });
             }
         }
-        candidates
+        members
+    }
+
+    fn pools(&self, now: Time) -> BTreeMap<Region, Pool> {
+        self.members_by_region(now)
             .into_iter()
-            .map(|(region, list)| (region, eligible(&list, now)))
+            .map(|(region, members)| (region, Pool::new(&members, now)))
             .collect()
     }
 
@@ -196,7 +272,7 @@ impl Assignments {
     fn wanted(
         &self,
         monitor: &Monitor,
-        by_region: &HashMap<Region, Vec<AgentId>>,
+        by_region: &BTreeMap<Region, Pool>,
     ) -> BTreeMap<AgentId, (Region, Assignment)> {
         let mut wanted = BTreeMap::new();
         if monitor.paused {
@@ -206,20 +282,15 @@ impl Assignments {
         let kind = &monitor.spec.kind;
         // Nearly every monitor needs nothing that some agent lacks.
         let needs_more = kind.lacks::<&str>(&[]).is_some();
-        let is_able = |agent: &&AgentId| {
-            let of = self.agents.get(agent);
+        let is_able = |agent: AgentId| {
+            let of = self.agents.get(&agent);
             of.is_some_and(|of| kind.lacks(&of.capabilities).is_none())
         };
         for region in &monitor.spec.regions {
-            let Some(eligible) = by_region.get(region) else {
+            let Some(pool) = by_region.get(region) else {
                 continue;
             };
-            let chosen = if needs_more {
-                let able: Vec<AgentId> = eligible.iter().filter(is_able).copied().collect();
-                choose(monitor.id, &able)
-            } else {
-                choose(monitor.id, eligible)
-            };
+            let chosen = pool.choose(monitor.id, |agent| !needs_more || is_able(agent));
             let replicas = u16::try_from(chosen.len()).unwrap_or(u16::MAX);
             for (replica, agent) in (0..).zip(chosen) {
                 let assignment = Assignment::of(

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::fleet::presence::Presence;
+use vigilmon_common::fleet::presence::{Presence, WARM_UP};
 use vigilmon_common::fleet::quarantine::Quarantine;
 use vigilmon_common::fleet::unjudged::Watch;
 use vigilmon_common::id::MonitorId;
@@ -33,6 +33,8 @@ mod api_tokens;
 mod apply;
 pub(crate) mod assign;
 mod channels;
+mod clock_skew;
+mod departed;
 mod heartbeats;
 mod monitors;
 mod own_downtime;
@@ -42,6 +44,7 @@ mod regions;
 mod routes;
 mod silences;
 mod status_pages;
+mod storage;
 mod system;
 mod tokens;
 mod unjudged;
@@ -98,6 +101,8 @@ pub(crate) struct Fleet {
     unjudged: Watch,
     /// When [`Self::unjudged`] was last asked.
     looked_at: Time,
+    /// The monotonic time until which a `clock_off` incident from before the start stays open.
+    skew_unknown_until: Duration,
     steps: ClockSteps,
     /// System incidents, by cause.
     system: BTreeMap<String, IncidentLog>,
@@ -128,6 +133,7 @@ impl Fleet {
         Self {
             unjudged: Watch::new(now),
             looked_at: now,
+            skew_unknown_until: context.clock.monotonic() + WARM_UP,
             steps: ClockSteps::new(Arc::clone(&context.clock)),
             context,
             directory,
@@ -186,6 +192,7 @@ impl Fleet {
         self.looked_at = self.looked_at.moved(by_millis);
         for agent in self.directory.write().agents_mut().values_mut() {
             agent.since = agent.since.moved(by_millis);
+            agent.takeovers.clock_set(by_millis);
         }
     }
 

@@ -123,7 +123,7 @@ impl Fleet {
             (
                 "monitor",
                 monitors,
-                "remove the region from the monitors (`monitor edit --regions`)",
+                "remove the region from the monitors (`region unassign`)",
             ),
             ("agent", agents, "revoke the agents (`agent revoke`)"),
             (

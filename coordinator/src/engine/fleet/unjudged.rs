@@ -15,11 +15,16 @@ use vigilmon_common::time::Time;
 use super::{Failure, Fleet};
 use crate::engine::owner::views;
 
+mod outages;
+#[cfg(test)]
+mod tests;
+
 /// How often monitors without a verdict are looked at: seldom beside the minutes that one must last.
 const LOOK_EVERY: Duration = Duration::from_secs(15);
 
 impl Fleet {
     pub(super) async fn look_for_unjudged(&mut self, now: Time) -> Result<(), Failure> {
+        self.review_outages(now).await?;
         if now.since(self.looked_at) < LOOK_EVERY {
             return Ok(());
         }

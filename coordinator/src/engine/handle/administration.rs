@@ -137,3 +137,13 @@ impl Handle {
         .await
     }
 }
+
+#[cfg(test)]
+impl Handle {
+    /// Reviews outages below the quorum without waiting for the fleet owner's timer.
+    pub(in crate::engine) async fn review_outages(&self) {
+        let now = self.clock().now();
+        let review = self.fleet(move |fleet| Box::pin(fleet.review_outages(now)));
+        review.await.unwrap();
+    }
+}

@@ -38,6 +38,9 @@ impl Owner {
                     self.agent_status(change, now, out);
                 }
             }
+            ShardMessage::AgentsRemoved(agents) => {
+                self.asked_again.retain(|agent| !agents.contains(agent));
+            }
             ShardMessage::Quarantined(regions) if regions == self.quarantined => {}
             ShardMessage::Quarantined(regions) => {
                 self.decide_all(&Input::Quarantined(&regions), now, out);

@@ -37,6 +37,8 @@ pub(crate) enum ShardMessage {
     },
     /// Agents were assigned, connected or lost.
     AgentStatus(Vec<AgentStatusChange>),
+    /// These agents were removed. They had no monitors.
+    AgentsRemoved(Vec<AgentId>),
     /// These regions are quarantined now, and no others.
     Quarantined(Vec<Region>),
     /// A monitor was created or changed; it is committed already.

@@ -1,12 +1,14 @@
 //! What is wrong, or soon will be: one line each, with its remedy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tonic::Status;
 use url::{Host, Url};
 use vigilmon_common::cluster::{Concern, Identity};
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
@@ -44,6 +46,7 @@ impl Api {
             found.extend(regions(&directory));
             found.extend(agents(&directory, now));
             found.extend(agent_tokens(&directory, now));
+            found.extend(super::duplicate_agents::findings(&directory, now));
             found.extend(channels(&directory));
             found.extend(links(&directory, &self.public_url));
             found.extend(status_pages(&directory));
@@ -144,7 +147,35 @@ fn regions(directory: &Directory) -> Vec<Finding> {
         0 => format!("{count}, no missing agents"),
         idle => format!("{count}, {idle} unused and without an agent"),
     };
-    or_well("regions", empty.collect(), well)
+    or_well(
+        "regions",
+        empty.chain(idle_regions(directory)).collect(),
+        well,
+    )
+}
+
+/// Regions that no monitor uses.
+fn idle_regions(directory: &Directory) -> impl Iterator<Item = Finding> {
+    let used: BTreeSet<&Region> = directory.monitors().flat_map(|m| &m.spec.regions).collect();
+    let has_monitors = !used.is_empty();
+    let idle = directory
+        .regions()
+        .keys()
+        .filter(move |r| !used.contains(r));
+    idle.filter_map(move |region| {
+        let (text, remedy) = match directory.connected_agent(region) {
+            Some(_) if !has_monitors => return None,
+            Some(_) => (
+                format!("{region} has an agent, but no monitor uses it"),
+                format!("run `vigilmon region assign {region}` to add it to all monitors"),
+            ),
+            None => (
+                format!("{region} has no agent and no monitors; new monitors use it by default"),
+                format!("start an agent there, or run `vigilmon region remove {region}`"),
+            ),
+        };
+        Some(finding("regions", FindingLevel::Warn, text, &remedy))
+    })
 }
 
 fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
@@ -452,7 +483,13 @@ fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
             let text = facts.summary.clone();
             Some(finding("monitors", FindingLevel::Fail, text, remedy))
         }
-        Subject::System(_) | Subject::Monitor(_) => None,
+        Subject::System(_) => outages::monitors_of(incident).map(|down| {
+            let names = abbreviated(down.iter().map(String::as_str));
+            let remedy = "fix the targets, and start the missing agents";
+            let text = format!("down without a quorum: {names}");
+            finding("monitors", FindingLevel::Fail, text, remedy)
+        }),
+        Subject::Monitor(_) => None,
     });
     or_well(
         "monitors",

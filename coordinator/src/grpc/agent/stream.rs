@@ -14,6 +14,7 @@ use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
+use vigilmon_common::fleet::skew::Reading;
 use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::name::Region;
 use vigilmon_common::result::CheckResult;
@@ -140,6 +141,11 @@ impl Session {
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let assignment = service.engine.connect(arrival, to_session).await;
         let assignment = assignment.map_err(error::status)?;
+        {
+            let directory = service.engine.directory().read();
+            let is_registered = |agent| directory.agents().contains_key(&agent);
+            service.fences().forget_removed(is_registered);
+        }
         let (judge, judges) = mpsc::channel(1);
         let live = Live {
             agent,
@@ -231,7 +237,12 @@ impl Session {
         let input = match event {
             Event::Message(Ok(Some(wire))) => {
                 let message = agent_message_from_wire(wire, self.agent, now);
-                Input::Received(message.map_err(|invalid| malformed(&invalid))?)
+                let message = message.map_err(|invalid| malformed(&invalid))?;
+                if let AgentMessage::Pulse(pulse) = &message {
+                    let reading = Reading::of(pulse, now);
+                    self.service.engine.record_agent_clock(self.agent, reading);
+                }
+                Input::Received(message)
             }
             Event::Message(Ok(None)) | Event::Gone => return Ok(ControlFlow::Break(())),
             Event::Message(Err(status)) => return Err(status),

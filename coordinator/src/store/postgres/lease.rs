@@ -13,6 +13,8 @@ pub struct Lease {
     pub term: i64,
     /// The epoch that began when the database last lost commits, if it ever did.
     pub(super) epoch: Option<Epoch>,
+    /// Whether this is the first term after the database lost commits.
+    pub follows_lost_commits: bool,
     hold: Mutex<Hold>,
     clock: SharedClock,
     ended: CancellationToken,
@@ -30,6 +32,7 @@ impl Lease {
         Self {
             term,
             epoch,
+            follows_lost_commits: false,
             hold: Mutex::new(Hold::taken(sent)),
             clock,
             ended: CancellationToken::new(),

@@ -41,6 +41,10 @@ pub struct Cluster {
     pub context: Vec<u8>,
     /// How many coordinators are not gone.
     pub running: i64,
+    /// Whether commits were found missing, and no term has begun since.
+    pub has_lost_commits: bool,
+    /// The time since the last renewal of the lease, or zero if it was released.
+    pub abandoned_for: Duration,
 }
 
 /// Whether coordinators may use a database.
@@ -108,11 +112,15 @@ impl Membership {
         self.report_lost_commits().await?;
         let sql = "SELECT l.term, name, address, until > now() AS held, format, status, keys, context,
                    (SELECT count(*) FROM vigilmon.member WHERE seen > now() - $1 * interval '1 s') AS running,
+                   l.term < epoch_since AS lost,
+                   CASE name WHEN '' THEN 0 ELSE extract(epoch FROM now() - until)::bigint + $2 END AS idle,
                    c.no, c.term AS claimed_in
               FROM vigilmon.leader l, generate_series(0, 2) AS n, LATERAL
                    (SELECT no, term FROM vigilmon.claim WHERE line = n ORDER BY no DESC LIMIT 1) c
              WHERE id = 1 ORDER BY n";
-        let rows = self.query(sql, &[seconds(GONE_AFTER)]).await?;
+        let rows = self
+            .query(sql, &[seconds(GONE_AFTER), seconds(LEASE)])
+            .await?;
         let [row, _, _] = &rows[..] else {
             let text = "rows are missing from vigilmon.leader or vigilmon.claim; restore the entire \
                  schema";
@@ -140,7 +148,17 @@ impl Membership {
             keys: row.bytes("keys").to_vec(),
             context: row.bytes("context").to_vec(),
             running: row.int("running"),
+            has_lost_commits: row.is("lost"),
+            abandoned_for: Duration::from_secs(row.int("idle").try_into().unwrap_or(0)),
         })
+    }
+
+    /// Lists the running coordinators other than `me`.
+    pub async fn others(&self, me: &Identity) -> Result<Vec<Identity>, DatabaseError> {
+        let sql =
+            "SELECT name, address FROM vigilmon.member WHERE seen > now() - $1 * interval '1 s'";
+        let rows = self.query(sql, &[seconds(GONE_AFTER)]).await?;
+        Ok(rows.iter().map(identity).filter(|it| it != me).collect())
     }
 
     async fn report_lost_commits(&self) -> Result<(), DatabaseError> {
@@ -218,7 +236,7 @@ impl Membership {
                SET term = greatest(term + 1, epoch_since, (extract(epoch FROM now()) * 1000)::bigint),
                    name = $1, address = $2, format = $3, until = now() + $4 * interval '1 s'
              WHERE term = $5 AND status = $6 AND format <= $3 AND (until < now() OR (name, address) = ($1, $2))
-         RETURNING term, epoch";
+         RETURNING term, epoch, epoch_since > $5 AS lost";
         let values = [
             Text(&me.identity.name),
             Text(&me.identity.address),
@@ -231,12 +249,9 @@ impl Membership {
         let rows = self.query(sql, &values).await?;
         Ok(rows.first().map(|row| {
             let epoch = row.bytes("epoch").try_into().ok().map(Epoch::from_bytes);
-            Arc::new(Lease::new(
-                row.int("term"),
-                epoch,
-                sent,
-                Arc::clone(&self.clock),
-            ))
+            let mut lease = Lease::new(row.int("term"), epoch, sent, Arc::clone(&self.clock));
+            lease.follows_lost_commits = row.is("lost");
+            Arc::new(lease)
         }))
     }
 

@@ -6,7 +6,7 @@ use vigilmon_common::id::{AgentId, BootId, MonitorId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::Reason;
 use vigilmon_common::session::messages::{
-    AgentMessage, Batch, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
+    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
 };
 use vigilmon_common::time::Time;
 
@@ -212,6 +212,10 @@ fn health_to_wire(health: &Health) -> v1::AgentHealth {
         lateness_max_us: micros(health.lateness_max),
         unacked: health.unacked,
         faults: health.faults.iter().map(Into::into).collect(),
+        clock: health.clock.map(|clock| v1::AgentClock {
+            system_time_ms: clock.system_time.as_millis(),
+            lead_ms: clock.lead_millis,
+        }),
     }
 }
 
@@ -225,6 +229,10 @@ fn health_from_wire(wire: v1::AgentHealth) -> Result<Health, InvalidMessage> {
         lateness_max: Duration::from_micros(wire.lateness_max_us),
         unacked: wire.unacked,
         faults: faults.map(TryFrom::try_from).collect::<Result<_, _>>()?,
+        clock: wire.clock.map(|clock| ClockReport {
+            system_time: Time::from_millis(clock.system_time_ms),
+            lead_millis: clock.lead_ms,
+        }),
     })
 }
 

@@ -19,7 +19,7 @@ use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::schedule::{Assignment, CheckSpec};
 use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy};
 use vigilmon_common::session::messages::{
-    AgentMessage, Batch, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
+    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
 };
 use vigilmon_common::vote::SummaryEntry;
 
@@ -301,8 +301,13 @@ fn health() -> impl Strategy<Value = Health> {
         any::<u64>(),
         any::<u64>(),
     );
-    (counts, us(), vec(reason(), 0..3)).prop_map(
-        |((running, waiting, started, skipped, unacked), lateness_max, faults)| Health {
+    let clock = (past(), any::<i64>()).prop_map(|(system_time, lead_millis)| ClockReport {
+        system_time,
+        lead_millis,
+    });
+    let clock = proptest::option::of(clock);
+    (counts, us(), vec(reason(), 0..3), clock).prop_map(
+        |((running, waiting, started, skipped, unacked), lateness_max, faults, clock)| Health {
             running,
             waiting,
             started,
@@ -310,6 +315,7 @@ fn health() -> impl Strategy<Value = Health> {
             lateness_max,
             unacked,
             faults,
+            clock,
         },
     )
 }

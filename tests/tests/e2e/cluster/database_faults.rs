@@ -16,7 +16,7 @@ use crate::scene::SOON;
 const EPOCHS: &str = "SELECT count(*) FROM vigilmon.leader WHERE epoch <> ''";
 
 /// A primary with a standby, and coordinators whose URL names the standby first.
-fn pair() -> (Postgres, Postgres, Scene) {
+pub(super) fn pair() -> (Postgres, Postgres, Scene) {
     let primary = Postgres::start();
     let standby = primary.start_standby();
     let url = format!(

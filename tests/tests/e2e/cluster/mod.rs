@@ -21,6 +21,7 @@ mod connecting;
 mod copying;
 mod database_faults;
 mod forwarding;
+mod storage_alerts;
 mod take_over;
 
 /// Coordinators and agents that watch `site`, which tests break, `calm`, which stays up, and `job`.

@@ -1,0 +1,262 @@
+//! Outages below the quorum: a monitor is down in every region that reports, but too many of its
+//! regions have no agent for it to open an incident of its own.
+//!
+//! Such monitors are reported in groups. Each group is a separate `region_lost` system incident,
+//! because an update to an existing incident pages nobody on services that deduplicate by incident.
+//! The incident's `affected` list is the only stored state: a monitor is not reported again while
+//! it is listed, and it is removed from the list when its outage ends.
+//!
+//! This module does not choose the channels: [`crate::notify::plan::outage_recipients`] does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::decide::{Status, View};
+use crate::fleet::coverage::abbreviated;
+use crate::fleet::presence::WARM_UP;
+use crate::fleet::system::Cause;
+use crate::id::IncidentId;
+use crate::incident::{Incident, Resolution, Standing, Subject};
+use crate::name::Region;
+use crate::outcome::ReasonCode;
+use crate::time::Time;
+
+/// The time between two reviews.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a monitor must stay down. This gives the confirmation check time to finish.
+const DOWN_FOR: Duration = Duration::from_secs(10);
+/// How long a monitor must stay up, so that a flapping target does not notify at every check.
+const UP_FOR: Duration = Duration::from_secs(30);
+/// After a notification, further outages are collected for this long.
+const GROUP_INTERVAL: Duration = Duration::from_secs(30);
+/// Starts the `about` field of these incidents. A region name cannot contain a slash.
+const ABOUT_PREFIX: &str = "outage/";
+
+/// The state of a monitor that is down below its quorum, or was reported as such.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Condition {
+    /// Every reporting region sees it down, and regions without agents prevent a quorum.
+    Down,
+    /// There are no votes, or they disagree. Missing results never count as a recovery.
+    Undetermined,
+    /// It is up.
+    Recovered,
+    /// It has a global incident, which sends its own notifications.
+    Superseded,
+    /// It was paused.
+    Paused,
+    /// No monitor has its name any more.
+    Removed,
+}
+
+impl Condition {
+    /// How the outage ended, and the explanation for the notification. `None` if it has not ended.
+    #[must_use]
+    pub const fn end(self) -> Option<(Resolution, &'static str)> {
+        match self {
+            Self::Down | Self::Undetermined => None,
+            Self::Recovered => Some((Resolution::Recovered, "recovered")),
+            Self::Superseded => Some((
+                Resolution::Reassigned,
+                "still down, now reported in a regular incident",
+            )),
+            Self::Paused => Some((Resolution::Paused, "paused")),
+            Self::Removed => Some((Resolution::Removed, "removed or renamed")),
+        }
+    }
+
+    /// How long the condition must last before it has an effect.
+    const fn delay(self) -> Duration {
+        match self {
+            Self::Down => DOWN_FOR,
+            Self::Recovered => UP_FOR,
+            Self::Undetermined | Self::Superseded | Self::Paused | Self::Removed => Duration::ZERO,
+        }
+    }
+}
+
+/// The timing of reviews and notifications.
+#[derive(Debug)]
+pub struct Outages {
+    /// The incidents for which [`is_active`] holds. `None` until they are loaded after a start.
+    pub incidents: Option<Vec<IncidentId>>,
+    started: Time,
+    next_review: Time,
+    next_group: Time,
+    /// Each monitor's condition and when it began, by monitor name.
+    conditions: BTreeMap<String, (Condition, Time)>,
+}
+
+impl Outages {
+    pub(super) const fn new(now: Time) -> Self {
+        Self {
+            incidents: None,
+            started: now,
+            next_review: now,
+            next_group: now,
+            conditions: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn clock_set(&mut self, by_millis: i64) {
+        let own = [
+            &mut self.started,
+            &mut self.next_review,
+            &mut self.next_group,
+        ];
+        let since = self.conditions.values_mut().map(|(_, since)| since);
+        for at in own.into_iter().chain(since) {
+            *at = at.moved(by_millis);
+        }
+    }
+
+    /// Returns whether a review is due, and schedules the next one if so.
+    pub fn begin_review(&mut self, now: Time) -> bool {
+        let is_due = now >= self.next_review;
+        if is_due {
+            self.next_review = now + REVIEW_INTERVAL;
+        }
+        is_due
+    }
+
+    /// Classifies a monitor that has no open global incident.
+    #[must_use]
+    pub fn condition(&self, view: &View, with_agents: &BTreeSet<Region>, now: Time) -> Condition {
+        let count = |standing| {
+            let regions = view.regions.iter();
+            regions.filter(|r| r.standing == standing).count()
+        };
+        let (failing, passing) = (count(Standing::Failing), count(Standing::Passing));
+        let missing = missing_regions(view, with_agents).count();
+        // After a start, regions that do have an agent may still complete the quorum.
+        let awaits_votes = now < self.started + WARM_UP && failing + missing < view.regions.len();
+        match (view.status, failing, passing) {
+            (Status::Paused, ..) => Condition::Paused,
+            (Status::Up | Status::Degraded, _, 1..) | (Status::Unknown, 0, 1..) => {
+                Condition::Recovered
+            }
+            (Status::Unknown, 1.., 0) if missing > 0 && !awaits_votes => Condition::Down,
+            _ => Condition::Undetermined,
+        }
+    }
+
+    /// Records the current conditions by monitor name, and returns those that have lasted long
+    /// enough to act on.
+    pub fn settle(
+        &mut self,
+        current: BTreeMap<String, Condition>,
+        now: Time,
+    ) -> BTreeMap<String, Condition> {
+        let before = std::mem::take(&mut self.conditions);
+        let mut settled = BTreeMap::new();
+        for (name, condition) in current {
+            let unchanged = before.get(&name).filter(|(was, _)| *was == condition);
+            let since = unchanged.map_or(now, |(_, since)| *since);
+            if now.since(since) >= condition.delay() {
+                settled.insert(name.clone(), condition);
+            }
+            self.conditions.insert(name, (condition, since));
+        }
+        settled
+    }
+
+    /// Returns whether new outages may be reported now, and starts the next group if so.
+    pub fn begin_group(&mut self, now: Time) -> bool {
+        let is_due = now >= self.next_group;
+        if is_due {
+            self.next_group = now + GROUP_INTERVAL;
+        }
+        is_due
+    }
+}
+
+/// The monitors that an incident lists, or `None` if it does not report an outage below the quorum.
+#[must_use]
+pub fn monitors_of(incident: &Incident) -> Option<&[String]> {
+    match &incident.subject {
+        Subject::System(facts)
+            if incident.reason.code == ReasonCode::RegionLost
+                && facts.about.starts_with(ABOUT_PREFIX) =>
+        {
+            Some(&facts.affected)
+        }
+        Subject::System(_) | Subject::Monitor(_) => None,
+    }
+}
+
+/// Whether an incident covers outages that have not ended. One that was resolved manually does so
+/// until its monitors recover, or they would be reported again immediately.
+#[must_use]
+pub fn is_active(incident: &Incident) -> bool {
+    monitors_of(incident).is_some_and(|monitors| !monitors.is_empty())
+        && (incident.is_open() || incident.resolution == Some(Resolution::Forced))
+}
+
+/// The `about` field of the open incident with this number. Numbers are reused, which limits the
+/// stored generation counters.
+#[must_use]
+pub fn about(number: usize) -> String {
+    format!("{ABOUT_PREFIX}{number}")
+}
+
+/// Describes a group of monitors, given by name.
+#[must_use]
+pub fn cause(
+    about: String,
+    monitors: &[(&str, &View)],
+    with_agents: &BTreeSet<Region>,
+    now: Time,
+) -> Cause {
+    let views = || monitors.iter().map(|(_, view)| *view);
+    let missing: BTreeSet<&str> = views()
+        .flat_map(|view| missing_regions(view, with_agents))
+        .map(Region::as_str)
+        .collect();
+    let names = || monitors.iter().map(|(name, _)| *name);
+    let verb = if monitors.len() == 1 { "is" } else { "are" };
+    let summary = format!(
+        "{} {verb} down in every reporting region (no quorum: no agent in {})",
+        abbreviated(names()),
+        abbreviated(missing),
+    );
+    let since = views().filter_map(|view| view.failing_since).min();
+    Cause {
+        code: ReasonCode::RegionLost,
+        about,
+        summary,
+        affected: names().map(str::to_owned).collect(),
+        since: since.unwrap_or(now),
+    }
+}
+
+/// The resolution and note of an incident whose last monitors have these conditions. It counts as
+/// recovered only if all of them did.
+#[must_use]
+pub fn resolution(ended: &[(&str, Condition)]) -> (Resolution, String) {
+    let mut by_end: BTreeMap<(Resolution, &str), Vec<&str>> = BTreeMap::new();
+    for (name, condition) in ended {
+        if let Some(end) = condition.end() {
+            by_end.entry(end).or_default().push(name);
+        }
+    }
+    let mut resolutions = by_end.keys().map(|(resolution, _)| *resolution);
+    let other = resolutions.rfind(|resolution| *resolution != Resolution::Recovered);
+    let notes: Vec<_> = by_end
+        .into_iter()
+        .map(|((_, text), names)| format!("{}: {text}", abbreviated(names)))
+        .collect();
+    (other.unwrap_or(Resolution::Recovered), notes.join("; "))
+}
+
+fn missing_regions<'a>(
+    view: &'a View,
+    with_agents: &'a BTreeSet<Region>,
+) -> impl Iterator<Item = &'a Region> {
+    let silent = view.regions.iter().filter(|r| !super::has_vote(r));
+    silent
+        .map(|r| &r.region)
+        .filter(|region| !with_agents.contains(*region))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,171 @@
+//! Backs off a whole channel whose service keeps responding with HTTP 4xx.
+//!
+//! A wrong key makes a service reject every notification, and some services block clients that
+//! keep trying. But 4xx can also concern the content of a few notifications on a healthy channel.
+//! Two rules keep those from delaying other alerts:
+//!
+//! - Only rejections of different notifications, with no delivery in between, start the backoff.
+//! - A notification that was never rejected goes first, newest first, and does not wait for the
+//!   retries of rejected ones.
+//!
+//! The state is not stored. After a restart, the next rejections start the backoff again.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::{Answer, Delivery, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject, Step};
+use crate::time::Time;
+
+/// Rejections of this many different notifications start the backoff.
+const THRESHOLD: usize = 3;
+/// The first delay. It doubles with each rejection that follows a delay.
+const DELAY_MIN: Duration = Duration::from_secs(10);
+/// The longest delay, and thus the longest time until a service that has recovered is noticed.
+const DELAY_MAX: Duration = Duration::from_secs(300);
+/// The longest delay between notifications that were never rejected.
+const FRESH_DELAY_MAX: Duration = Duration::from_secs(30);
+
+/// The due time and ID of a row.
+type Due = (Time, u64);
+
+#[derive(Debug, Default)]
+pub(super) struct Rejections {
+    /// Pending rows that were rejected at least once.
+    rows: BTreeSet<u64>,
+    /// Up to [`THRESHOLD`] rows that were rejected since the last delivery.
+    streak: BTreeSet<u64>,
+    backoff: Option<Backoff>,
+}
+
+#[derive(Debug)]
+struct Backoff {
+    delay: Duration,
+    /// Earliest attempt of a row that was rejected before.
+    retry_at: Time,
+    /// Earliest attempt of any other row.
+    fresh_at: Time,
+}
+
+impl Rejections {
+    /// Counts one rejected request, which carried `first` and, in a digest, `others`.
+    fn record(&mut self, first: u64, others: &[u64], now: Time) {
+        let was_fresh = self.rows.insert(first);
+        self.rows.extend(others);
+        if self.streak.len() < THRESHOLD {
+            self.streak.insert(first);
+        }
+        if self.streak.len() < THRESHOLD {
+            return;
+        }
+        let backoff = self.backoff.get_or_insert(Backoff {
+            delay: DELAY_MIN,
+            retry_at: now + DELAY_MIN,
+            fresh_at: now,
+        });
+        // Requests that were already in flight do not increase the delay.
+        if now >= backoff.retry_at {
+            backoff.delay = (backoff.delay * 2).min(DELAY_MAX);
+            backoff.retry_at = now + backoff.delay;
+        }
+        if was_fresh {
+            backoff.fresh_at = now + backoff.delay.min(FRESH_DELAY_MAX);
+        }
+    }
+
+    pub(super) fn end_backoff(&mut self) {
+        self.streak.clear();
+        self.backoff = None;
+    }
+
+    pub(super) fn forget(&mut self, row: u64) {
+        self.rows.remove(&row);
+    }
+
+    /// The earliest attempt of a row that the backoff allows, if there is one.
+    pub(super) fn not_before(&self, row: u64) -> Option<Time> {
+        let backoff = self.backoff.as_ref()?;
+        Some(if self.rows.contains(&row) {
+            backoff.retry_at
+        } else {
+            backoff.fresh_at
+        })
+    }
+
+    /// When the first of the waiting rows can start.
+    pub(super) fn next_start(&self, due: &BTreeSet<Due>) -> Option<Time> {
+        if self.backoff.is_none() {
+            return due.first().map(|(at, _)| *at);
+        }
+        due.iter().map(|row| self.start(*row)).min()
+    }
+
+    /// The waiting row to start now.
+    pub(super) fn pick(&self, due: &BTreeSet<Due>, now: Time) -> Option<Due> {
+        if self.backoff.is_none() {
+            return due.first().copied();
+        }
+        let mut ready = due.iter().copied().filter(|row| self.start(*row) <= now);
+        let fresh = ready.clone().filter(|(_, id)| !self.rows.contains(id));
+        fresh.max_by_key(|(_, id)| *id).or_else(|| ready.next())
+    }
+
+    pub(super) fn clock_set(&mut self, by_millis: i64) {
+        if let Some(backoff) = &mut self.backoff {
+            backoff.retry_at = backoff.retry_at.moved(by_millis);
+            backoff.fresh_at = backoff.fresh_at.moved(by_millis);
+        }
+    }
+
+    fn start(&self, (at, id): Due) -> Time {
+        self.not_before(id).map_or(at, |limit| limit.max(at))
+    }
+}
+
+impl Delivery {
+    /// Updates the backoff of a row's channel with the outcome of one request.
+    pub(super) fn count_rejection(
+        &mut self,
+        first: &Row,
+        others: &[u64],
+        answer: &Answer,
+        now: Time,
+    ) {
+        let rejections = &mut self.queues.queue(&Destination::of(first)).rejections;
+        match answer {
+            Answer::Failed(failure) => {
+                // A service that specifies a pause gets exactly that pause.
+                let counts = failure.is_client_error
+                    && failure.retry_after.is_none()
+                    && failure.kind != FailureKind::Gone;
+                if counts && !matches!(first.subject, RowSubject::Test(_)) {
+                    rejections.record(first.id, others, now);
+                }
+            }
+            // A withheld row means that the channel is disabled or removed: no requests follow.
+            Answer::Delivered | Answer::ByReceiver { .. } | Answer::Withheld(_) => {
+                rejections.end_backoff()
+            }
+            Answer::Skipped(_) => {}
+        }
+    }
+
+    /// Gives up on expired rows during a backoff, where their last attempt could be days away.
+    pub(super) fn expire_backed_off(&mut self, to: &Destination, step: &mut Step<'_>) {
+        let queue = self.queues.queue(to);
+        if queue.rejections.backoff.is_none() {
+            return;
+        }
+        let failure = Failure::transient(queue.last_error.clone());
+        let mut heads = self.queues.waiting(to);
+        while let Some(id) = heads.pop() {
+            let entry = self.entries.get(&id).filter(|entry| !entry.in_flight);
+            let Some(entry) = entry.filter(|entry| entry.row.created_at + EXPIRY <= step.now)
+            else {
+                continue;
+            };
+            let row = entry.row.clone();
+            heads.extend(self.queues.line(&row).get(1));
+            self.give_up(row, failure.clone(), step);
+        }
+    }
+}

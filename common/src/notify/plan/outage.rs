@@ -1,0 +1,73 @@
+//! The recipients of an [outage below the quorum](crate::fleet::unjudged::outages).
+
+use std::collections::BTreeSet;
+
+use crate::id::ChannelId;
+use crate::incident::Scope;
+use crate::notify::channel::event;
+use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
+use crate::notify::routing::Routing;
+use crate::time::Time;
+
+/// Returns the channels to notify when a monitor is down below its quorum, or `None` while all of
+/// them are silenced. `monitor` is the global incident that it would have with a quorum, and
+/// `notify` is its own channel list.
+///
+/// The recipients are the channels of that incident and of the routes for system incidents. If
+/// there are none, every channel is notified, as for any other system incident.
+#[must_use]
+pub fn outage_recipients(
+    monitor: &Case<'_>,
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+) -> Option<BTreeSet<ChannelId>> {
+    let system = Case {
+        scope: Scope::System,
+        about: About::System,
+        ..*monitor
+    };
+    let own = picks(monitor, notify, routing).into_iter();
+    let own = own.filter(|(_, by)| asks_for(by.events(), event::OPENED));
+    let routed = picks(&system, &[], routing).into_iter();
+    let routed = routed.filter(|(_, by)| matches!(by, Picker::Route(_)));
+    let mut channels: BTreeSet<_> = own.chain(routed).map(|(channel, _)| channel).collect();
+    if channels.is_empty() {
+        channels.extend(routing.channels.keys());
+    }
+    let selected = channels.len();
+    channels.retain(|channel| silenced(monitor, Some(*channel), routing, now).is_none());
+    (selected == 0 || !channels.is_empty()).then_some(channels)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notify::channel::Route;
+    use crate::notify::testkit::{START, channel_id, incident, route, routing};
+
+    fn for_events(n: u8, event: &str) -> Route {
+        Route {
+            events: vec![event.to_owned()],
+            ..route(n, &[n])
+        }
+    }
+
+    #[test]
+    fn the_channels_of_the_monitor_and_of_system_routes_are_notified_or_else_all() {
+        let incident = incident(Scope::Global);
+        for (routes, notify, expected) in [
+            (vec![], None, &[1, 2, 3, 4][..]),
+            (vec![route(1, &[1])], None, &[1]),
+            (vec![route(1, &[1])], Some(3), &[1, 3]),
+            (vec![route(1, &[1]), for_events(2, "system")], None, &[1, 2]),
+            (vec![for_events(1, "resolved")], None, &[1, 2, 3, 4]),
+        ] {
+            let routing = routing(&[1, 2, 3, 4], routes);
+            let notify: Vec<_> = notify.into_iter().map(channel_id).collect();
+            let found = outage_recipients(&Case::of(&incident), &notify, &routing, START);
+            let expected = expected.iter().copied().map(channel_id).collect();
+            assert_eq!(found, Some(expected));
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Evaluation of the free space on the data directory's file system.
+
+use std::str::FromStr;
+
+/// The subject of the low disk space incident.
+pub const ABOUT: &str = "disk";
+
+const MEGABYTE: u64 = 1_000_000;
+const DEFAULT_PERCENT: u8 = 10;
+const MAX_PERCENT: u8 = 50;
+/// The incident is resolved at this percentage of the threshold, so that it does not flap.
+const RECOVERY_PERCENT: u128 = 120;
+
+/// The free space below which an incident opens. Zero disables the check.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum MinFree {
+    /// A percentage of the file system's size.
+    Percent(u8),
+    /// A fixed size, for file systems so large that a percentage would alert too early.
+    Bytes(u64),
+}
+
+impl Default for MinFree {
+    fn default() -> Self {
+        Self::Percent(DEFAULT_PERCENT)
+    }
+}
+
+/// A text that is not a [`MinFree`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("use 0% to {MAX_PERCENT}%, or a size such as 500MB or 20GB")]
+pub struct InvalidMinFree;
+
+impl FromStr for MinFree {
+    type Err = InvalidMinFree;
+
+    fn from_str(text: &str) -> Result<Self, InvalidMinFree> {
+        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+        let (number, unit) = text.split_at(digits);
+        let number: u64 = number.parse().map_err(|_| InvalidMinFree)?;
+        let parsed = match unit.trim().to_ascii_uppercase().as_str() {
+            "" if number == 0 => Some(Self::Percent(0)),
+            "%" => u8::try_from(number)
+                .ok()
+                .filter(|percent| *percent <= MAX_PERCENT)
+                .map(Self::Percent),
+            "MB" => number.checked_mul(MEGABYTE).map(Self::Bytes),
+            "GB" => number.checked_mul(1000 * MEGABYTE).map(Self::Bytes),
+            _ => None,
+        };
+        parsed.ok_or(InvalidMinFree)
+    }
+}
+
+/// The capacity of a file system, in bytes or inodes.
+#[derive(Clone, Copy, Debug)]
+pub struct Capacity {
+    /// Available to unprivileged users.
+    pub free: u64,
+    /// Zero if the file system does not report it. Btrfs reports no inodes, for example.
+    pub total: u64,
+}
+
+/// The result of comparing free space with the threshold.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Level {
+    /// Below the threshold. Contains the summary of the incident.
+    Low(String),
+    /// Just above the threshold: no incident opens, and none is resolved.
+    Marginal,
+    /// Well above the threshold.
+    Sufficient,
+}
+
+impl MinFree {
+    /// Evaluates a measurement. With a fixed size, inodes use the default percentage.
+    #[must_use]
+    pub fn evaluate(self, bytes: Capacity, inodes: Capacity) -> Level {
+        let share = |of: Capacity, percent: u8| u128::from(of.total) * u128::from(percent) / 100;
+        let (min_bytes, min_inodes) = match self {
+            Self::Percent(percent) => (share(bytes, percent), share(inodes, percent)),
+            Self::Bytes(0) => (0, 0),
+            Self::Bytes(min) => (min.into(), share(inodes, DEFAULT_PERCENT)),
+        };
+        let is_below = |it: Capacity, min: u128| it.total > 0 && u128::from(it.free) < min;
+        let is_near = |it, min: u128| is_below(it, min * RECOVERY_PERCENT / 100);
+        let (low, amount) = if is_below(bytes, min_bytes) {
+            (bytes, format!("{} MB", bytes.free / MEGABYTE))
+        } else if is_below(inodes, min_inodes) {
+            (inodes, crate::plural::counted(inodes.free, "inode"))
+        } else if is_near(bytes, min_bytes) || is_near(inodes, min_inodes) {
+            return Level::Marginal;
+        } else {
+            return Level::Sufficient;
+        };
+        let percent = u128::from(low.free) * 100 / u128::from(low.total);
+        Level::Low(format!(
+            "the coordinator's disk is almost full, with {amount} ({percent}%) free; monitoring \
+             stops when it is full"
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UNREPORTED: Capacity = Capacity { free: 0, total: 0 };
+
+    fn free(megabytes: u64) -> Capacity {
+        Capacity {
+            free: megabytes * MEGABYTE,
+            total: 1000 * MEGABYTE,
+        }
+    }
+
+    #[test]
+    fn the_incident_opens_below_ten_percent_and_is_resolved_at_twelve() {
+        let level = |megabytes| MinFree::default().evaluate(free(megabytes), UNREPORTED);
+        assert!(matches!(level(99), Level::Low(text) if text.contains("99 MB (9%)")));
+        assert_eq!(level(100), Level::Marginal);
+        assert_eq!(level(119), Level::Marginal);
+        assert_eq!(level(120), Level::Sufficient);
+    }
+
+    #[test]
+    fn inodes_are_checked_unless_the_threshold_is_zero() {
+        let inodes = Capacity {
+            free: 5,
+            total: 100,
+        };
+        for min in [MinFree::default(), MinFree::Bytes(1)] {
+            let level = min.evaluate(free(900), inodes);
+            assert!(matches!(level, Level::Low(text) if text.contains("5 inodes (5%)")));
+        }
+        for min in [MinFree::Percent(0), MinFree::Bytes(0)] {
+            assert_eq!(min.evaluate(free(0), inodes), Level::Sufficient);
+        }
+    }
+
+    #[test]
+    fn a_fixed_size_ignores_the_size_of_the_disk() {
+        let huge = Capacity {
+            free: 30_000 * MEGABYTE,
+            total: u64::MAX,
+        };
+        let level = |min: &str| min.parse::<MinFree>().unwrap().evaluate(huge, UNREPORTED);
+        assert_eq!(level("20GB"), Level::Sufficient);
+        assert!(matches!(level("40 gb"), Level::Low(_)));
+        assert!(matches!(level("10%"), Level::Low(_)));
+    }
+
+    #[test]
+    fn invalid_thresholds_are_rejected() {
+        for text in ["", "10", "51%", "-1%", "1.5GB", "99999999999999GB", "é"] {
+            assert_eq!(text.parse::<MinFree>(), Err(InvalidMinFree), "{text}");
+        }
+    }
+}

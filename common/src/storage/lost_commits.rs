@@ -1,0 +1,93 @@
+//! The incident for commits that were lost because a lagging PostgreSQL replica was promoted.
+
+use super::{Snapshot, timestamp};
+use crate::fleet::system::Cause;
+use crate::id::IncidentId;
+use crate::incident::{Author, Incident, Resolution, Subject, TransitionKind};
+use crate::outcome::ReasonCode;
+use crate::time::Time;
+use crate::uptime::{MARK_EVERY, Mark, Marked};
+
+/// Returns the time up to which the database is known to be complete. `term_start` is the start of
+/// the last leadership term that it contains.
+#[must_use]
+pub fn complete_until(marks: &[Mark], term_start: Time) -> Time {
+    let running = marks.iter().filter(|mark| mark.what == Marked::Running);
+    // A mark is written during the minute that it covers.
+    let written = running.filter_map(|mark| Some(mark.to? - MARK_EVERY));
+    written.fold(term_start, Time::max)
+}
+
+/// Returns the incidents that were open `before` the failover and are no longer stored, resolved
+/// so that their channels can be notified. A monitor that is still down gets a new incident.
+#[must_use]
+pub fn resolve_missing(
+    before: &Snapshot,
+    is_stored: impl Fn(IncidentId) -> bool,
+    now: Time,
+) -> Vec<Incident> {
+    let missing = before.incidents.iter().filter(|it| !is_stored(it.id));
+    let resolve = |mut incident: Incident| {
+        let author = Author::of("coordinator".to_owned(), "lost in a database failover");
+        incident.end(Resolution::Unobserved, now, now);
+        incident.add(TransitionKind::Resolved, author, None, now);
+        incident
+    };
+    missing.map(|it| resolve(Incident::clone(it))).collect()
+}
+
+/// Returns the cause of the incident, which lists what differs between the snapshots from `before`
+/// and `after` the failover. Each loss has its own incident, which an operator resolves.
+#[must_use]
+pub fn cause(
+    (from, to): (Time, Time),
+    before: Option<&Snapshot>,
+    after: &Snapshot,
+    resolved: &[Incident],
+) -> Cause {
+    let mut affected = Vec::new();
+    if let Some(before) = before {
+        let missing = before.objects.difference(&after.objects);
+        affected.extend(missing.map(|object| format!("{object} (missing)")));
+        let restored = after.objects.difference(&before.objects);
+        affected.extend(restored.map(|object| format!("{object} (exists again)")));
+    }
+    affected.extend(resolved.iter().map(|incident| {
+        let name = match &incident.subject {
+            Subject::Monitor(monitor) => &monitor.name,
+            Subject::System(system) => &system.about,
+        };
+        format!("incident {} of {name} (closed)", incident.id)
+    }));
+    let summary = format!(
+        "the database lost commits in a failover: changes and pings between {} and {} UTC may be \
+         missing; repeat edits and token revocations, check for alerts that are still open, then \
+         resolve this incident with --force",
+        timestamp(from.min(to)),
+        timestamp(to),
+    );
+    Cause {
+        code: ReasonCode::StoreFailing,
+        about: format!("database failover at {}", to.to_rfc3339()),
+        summary,
+        affected,
+        since: from,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lost_period_starts_with_the_minute_of_the_last_mark() {
+        let marks = [Mark {
+            what: Marked::Running,
+            from: Time::EPOCH,
+            to: Some(Time::from_secs(600)),
+        }];
+        let until = |term_start| complete_until(&marks, Time::from_secs(term_start));
+        assert_eq!(until(30), Time::from_secs(540));
+        assert_eq!(until(550), Time::from_secs(550));
+    }
+}

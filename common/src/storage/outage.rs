@@ -1,0 +1,227 @@
+//! The incident for a period in which the store was unavailable, and monitoring therefore stopped.
+//!
+//! It cannot be stored when it opens, so its first notifications bypass the outbox. After recovery
+//! it is stored under the same ID and resolved, which also resolves alerts in paging services.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::{Snapshot, timestamp};
+use crate::fleet::system::{self, Cause, cause_key};
+use crate::id::{Epoch, IncidentId, MonitorId};
+use crate::identity::system_incident_id;
+use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
+use crate::name::Region;
+use crate::notify::plan::plan;
+use crate::notify::routing::Routing;
+use crate::notify::row::{Row, RowState};
+use crate::outcome::{Outcome, ReasonCode};
+use crate::plural::counted;
+use crate::time::Time;
+
+const ABOUT: &str = "store";
+
+/// The cause key of outage incidents.
+#[must_use]
+pub fn key() -> String {
+    cause_key(ReasonCode::StoreFailing, ABOUT)
+}
+
+fn cause(summary: String, affected: Vec<String>, since: Time) -> Cause {
+    Cause {
+        code: ReasonCode::StoreFailing,
+        about: ABOUT.to_owned(),
+        summary,
+        affected,
+        since,
+    }
+}
+
+/// One outage of the store.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Outage {
+    /// The ID of its incident.
+    pub id: IncidentId,
+    /// When it began.
+    pub since: Time,
+}
+
+impl Outage {
+    /// `number` identifies the outage to every process that reports it: the interrupted leadership
+    /// term, or the time of the failure. The epoch is not used, because a failover can change it.
+    #[must_use]
+    pub fn new(number: i64, since: Time) -> Self {
+        let id = system_incident_id(Epoch::default(), &key(), number.cast_unsigned());
+        Self { id, since }
+    }
+
+    /// Returns the open incident and its notifications. Escalation steps, reminders and silenced
+    /// notifications are omitted, because they need the outbox.
+    #[must_use]
+    pub fn open(self, error: &str, routing: &Routing, now: Time) -> (Incident, Vec<Row>) {
+        let summary = format!("monitoring has stopped, and no alerts are sent: {error}");
+        let cause = cause(summary, Vec::new(), self.since);
+        let mut incident = *system::open(&mut IncidentLog::default(), cause, routing.epoch, now);
+        incident.id = self.id;
+        let rows = immediate_rows(&mut incident, routing, now);
+        (incident, rows)
+    }
+}
+
+/// Returns the notifications that resolve an unstored incident after another coordinator has become
+/// the leader.
+#[must_use]
+pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) -> Vec<Row> {
+    let summary = "another coordinator is the leader, and monitoring is running".to_owned();
+    system::revise(&mut incident, cause(summary, Vec::new(), now));
+    incident.end(Resolution::Recovered, now, now);
+    incident.add(TransitionKind::Resolved, Author::default(), None, now);
+    // The leader may resolve the same incident with a different body, which needs a different key.
+    let routing = Routing {
+        epoch: Epoch::from_bytes(*incident.id.as_bytes()),
+        ..routing.clone()
+    };
+    immediate_rows(&mut incident, &routing, now)
+}
+
+fn immediate_rows(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<Row> {
+    let mut rows = plan(incident, &[], routing, now, &mut || 0);
+    rows.retain(|row| row.state == RowState::Pending && !row.is_waiting());
+    rows
+}
+
+impl Snapshot {
+    /// Whether an earlier outage is unresolved, in which case the channels are not notified again.
+    #[must_use]
+    pub fn has_open_outage(&self) -> bool {
+        let mut keys = self.incidents.iter().filter_map(|it| system::key_of(it));
+        keys.any(|it| it == key())
+    }
+}
+
+/// The checks that failed during an outage, with at most one entry per monitor.
+#[derive(Debug)]
+pub struct Report {
+    from: Time,
+    to: Time,
+    has_results: bool,
+    failures: HashMap<MonitorId, Failures>,
+}
+
+#[derive(Debug)]
+struct Failures {
+    regions: BTreeSet<Region>,
+    first: Time,
+    last: Time,
+}
+
+impl Report {
+    /// Creates an empty report for a period.
+    #[must_use]
+    pub fn new(from: Time, to: Time) -> Self {
+        Self {
+            from,
+            to,
+            has_results: false,
+            failures: HashMap::new(),
+        }
+    }
+
+    /// Adds the result of a check that started `at`. Returns whether it belongs to the period.
+    pub fn add(
+        &mut self,
+        monitor: MonitorId,
+        region: &Region,
+        at: Time,
+        outcome: &Outcome,
+    ) -> bool {
+        if !(self.from..self.to).contains(&at) {
+            return false;
+        }
+        self.has_results = true;
+        if matches!(outcome, Outcome::Down(_)) {
+            let failures = self.failures.entry(monitor).or_insert(Failures {
+                regions: BTreeSet::new(),
+                first: at,
+                last: at,
+            });
+            failures.regions.insert(region.clone());
+            failures.first = failures.first.min(at);
+            failures.last = failures.last.max(at);
+        }
+        true
+    }
+
+    /// Returns the final text of the incident. Monitors that failed in the most regions come first,
+    /// and monitors without a name are omitted.
+    #[must_use]
+    pub fn cause(&self, name_of: impl Fn(MonitorId) -> Option<String>) -> Cause {
+        let failures = self.failures.iter();
+        let mut named: Vec<_> = failures
+            .filter_map(|(id, failures)| Some((name_of(*id)?, failures)))
+            .collect();
+        named.sort_by(|(a, of_a), (b, of_b)| (of_b.regions.len(), a).cmp(&(of_a.regions.len(), b)));
+        let finding = match named.len() {
+            0 if self.has_results => "no reported check failed in that period".to_owned(),
+            0 => "agents reported no results for that period".to_owned(),
+            count => format!("{} had failed checks", counted(count, "monitor")),
+        };
+        let summary = format!(
+            "monitoring was stopped from {} to {} UTC because the store was unavailable; {finding}",
+            timestamp(self.from),
+            timestamp(self.to),
+        );
+        let describe = |(name, failures): (String, &Failures)| {
+            format!(
+                "{name} (failed in {} between {} and {} UTC)",
+                counted(failures.regions.len(), "region"),
+                timestamp(failures.first),
+                timestamp(failures.last),
+            )
+        };
+        let affected = named.into_iter().map(describe).collect();
+        cause(summary, affected, self.from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::outcome::Reason;
+
+    #[test]
+    fn the_report_lists_failures_within_the_period_widest_first() {
+        let down = Outcome::Down(Reason::new(ReasonCode::StoreFailing, "any"));
+        let mut report = Report::new(Time::from_secs(10), Time::from_secs(20));
+        let name = |id: MonitorId| Some(format!("m{}", id.as_bytes()[0]));
+        assert!(report.cause(name).summary.contains("no results"));
+        for (monitor, region, at, outcome) in [
+            (1, "us-east", 11, &down),
+            (2, "us-east", 15, &down),
+            (2, "eu-west", 12, &down),
+            (3, "us-east", 9, &down),
+            (3, "us-east", 15, &Outcome::Up),
+            (3, "us-east", 20, &down),
+        ] {
+            let (id, region) = (MonitorId::from_bytes([monitor; 16]), Region::parse(region));
+            report.add(id, &region.unwrap(), Time::from_secs(at), outcome);
+        }
+        let cause = report.cause(name);
+        assert!(cause.summary.ends_with("2 monitors had failed checks"));
+        assert_eq!(
+            cause.affected,
+            [
+                "m2 (failed in 2 regions between 1970-01-01 00:00:12 and 1970-01-01 00:00:15 UTC)",
+                "m1 (failed in 1 region between 1970-01-01 00:00:11 and 1970-01-01 00:00:11 UTC)",
+            ]
+        );
+    }
+
+    #[test]
+    fn an_unresolved_outage_is_found_in_a_snapshot() {
+        let (mut snapshot, now) = (Snapshot::default(), Time::from_secs(10));
+        assert!(!snapshot.has_open_outage());
+        let (incident, _) = Outage::new(1, now).open("disk full", &snapshot.routing, now);
+        snapshot.incidents.push(incident.into());
+        assert!(snapshot.has_open_outage());
+    }
+}

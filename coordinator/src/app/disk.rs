@@ -1,0 +1,102 @@
+//! The disk of the embedded stores: measuring its free space, and recording an outage on it even
+//! when it is full.
+
+use std::fs::{self, File};
+use std::io;
+use std::mem::discriminant;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use vigilmon_common::storage::disk::{Capacity, Level, MinFree};
+use vigilmon_common::storage::outage::Outage;
+use vigilmon_common::time::Time;
+
+use crate::engine::Handle;
+
+const MEASURE_INTERVAL: Duration = Duration::from_secs(2);
+const MARKER: &str = "outage-marker";
+
+/// Opens and resolves the low disk space incident. Only changes are reported, so an incident that
+/// was resolved manually does not reopen until the disk has recovered or the process restarts.
+pub(super) async fn watch(directory: PathBuf, min: MinFree, engine: Handle) -> anyhow::Result<()> {
+    let (mut reported, mut is_failing) = (None, false);
+    loop {
+        let path = directory.clone();
+        let measured = tokio::task::spawn_blocking(move || measure(&path, min)).await?;
+        let was_failing = std::mem::replace(&mut is_failing, measured.is_err());
+        match measured {
+            Err(error) if !was_failing => tracing::warn!(%error, "cannot measure free disk space"),
+            Err(_) | Ok(Level::Marginal) => {}
+            Ok(level) if reported == Some(discriminant(&level)) => {}
+            Ok(level) => {
+                reported = Some(discriminant(&level));
+                let summary = match level {
+                    Level::Low(summary) => Some(summary),
+                    Level::Marginal | Level::Sufficient => None,
+                };
+                engine.set_low_disk(summary).await?;
+            }
+        }
+        tokio::time::sleep(MEASURE_INTERVAL).await;
+    }
+}
+
+fn measure(directory: &Path, min: MinFree) -> io::Result<Level> {
+    let stats = rustix::fs::statvfs(directory)?;
+    let bytes = Capacity {
+        free: stats.f_bavail.saturating_mul(stats.f_frsize),
+        total: stats.f_blocks.saturating_mul(stats.f_frsize),
+    };
+    let inodes = Capacity {
+        free: stats.f_favail,
+        total: stats.f_files,
+    };
+    Ok(min.evaluate(bytes, inodes))
+}
+
+/// An empty file whose name passes the time of an outage on to the next process. It is created in
+/// advance and then renamed, which needs neither a free block nor a free inode.
+pub(super) struct OutageMarker<'a>(pub(super) &'a Path);
+
+impl OutageMarker<'_> {
+    /// Records an outage that begins now.
+    pub(super) fn set(&self, now: Time) -> Outage {
+        let name = format!("{MARKER}.{}", now.as_millis());
+        let renamed = fs::rename(self.0.join(MARKER), self.0.join(name));
+        if let Err(error) = renamed.and_then(|()| File::open(self.0)?.sync_all()) {
+            tracing::warn!(%error, "cannot record the outage; its alerts must be resolved manually");
+        }
+        Outage::new(now.as_millis(), now)
+    }
+
+    /// Returns the recorded outage, if there is one.
+    pub(super) fn get(&self) -> io::Result<Option<Outage>> {
+        let recorded = self.find()?;
+        Ok(recorded.map(|(_, millis)| Outage::new(millis, Time::from_millis(millis))))
+    }
+
+    /// Forgets the recorded outage, and prepares for the next one.
+    pub(super) fn reset(&self) -> io::Result<()> {
+        let unset = self.0.join(MARKER);
+        if let Some((path, _)) = self.find()? {
+            return fs::rename(path, unset);
+        }
+        let mut options = File::options();
+        options.create(true).append(true).mode(0o600);
+        options.open(unset).map(drop)
+    }
+
+    fn find(&self) -> io::Result<Option<(PathBuf, i64)>> {
+        for entry in fs::read_dir(self.0)? {
+            let path = entry?.path();
+            let millis = path.extension().and_then(|it| it.to_str()?.parse().ok());
+            if let Some(millis) = millis
+                && path.file_stem().is_some_and(|stem| stem == MARKER)
+            {
+                return Ok(Some((path, millis)));
+            }
+        }
+        Ok(None)
+    }
+}

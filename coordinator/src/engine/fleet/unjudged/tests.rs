@@ -1,0 +1,224 @@
+//! Outages below the quorum, on the whole engine. Only one of three regions has an agent.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use vigilmon_common::fleet::unjudged::outages;
+use vigilmon_common::id::{AgentId, BootId, SessionId, TokenId};
+use vigilmon_common::incident::{Incident, Resolution};
+use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_common::result::{CheckResult, Phases, Run};
+use vigilmon_common::silence::SilenceDraft;
+
+use crate::engine::testkit::{Scene, by, secs};
+use crate::engine::{Arrival, SESSION_QUEUE, ToAgent};
+
+const MONITORS: [&str; 3] = ["api", "db", "web"];
+
+struct World {
+    scene: Scene,
+    token: TokenId,
+    agent: AgentId,
+    inbox: mpsc::Receiver<ToAgent>,
+}
+
+fn region(name: &str) -> Region {
+    Region::parse(name).unwrap()
+}
+
+impl World {
+    async fn start() -> Self {
+        let scene = Scene::start().await;
+        scene.channel("ops").await;
+        let engine = &scene.engine;
+        for name in ["b", "c"] {
+            engine.add_region(by(), region(name)).await.unwrap();
+        }
+        let token = engine.create_agent_token(by(), region("a"), String::new(), None);
+        let token = token.await.unwrap().0.id;
+        for name in MONITORS {
+            let http = HttpDraft {
+                url: Some(format!("https://{name}.example.com")),
+                ..HttpDraft::default()
+            };
+            let draft = MonitorDraft {
+                name: Some(name.to_owned()),
+                kind: Some(http.into()),
+                ..MonitorDraft::default()
+            };
+            engine.create_monitor(by(), draft).await.unwrap();
+        }
+        Self::connect(scene, token).await
+    }
+
+    async fn connect(scene: Scene, token: TokenId) -> Self {
+        let arrival = Arrival {
+            token,
+            name: Name::parse("a-1").unwrap(),
+            region: region("a"),
+            boot: BootId::from_bytes([1; 16]),
+            build: "test".to_owned(),
+            capabilities: (vigilmon_common::monitor::CAPABILITIES.iter())
+                .map(ToString::to_string)
+                .collect(),
+            session: SessionId::from_bytes([2; 16]),
+        };
+        let agent = arrival.agent();
+        let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
+        scene.engine.connect(arrival, sender).await.unwrap();
+        Self {
+            scene,
+            token,
+            agent,
+            inbox,
+        }
+    }
+
+    async fn restart(self) -> Self {
+        Self::connect(self.scene.again(secs(5)).await, self.token).await
+    }
+
+    /// Two minutes pass, in which the agent reports these monitors as down and the others as up.
+    async fn run(&mut self, down: &[&str]) {
+        let engine = &self.scene.engine;
+        for _ in 0..24 {
+            let started = self.scene.now();
+            let result = |name| {
+                let monitor = engine.monitor(name).unwrap();
+                CheckResult {
+                    monitor: monitor.id,
+                    agent: self.agent,
+                    run: Run::Slot(started),
+                    meaning: monitor.spec.meaning(),
+                    started,
+                    took: secs(0),
+                    lateness: secs(0),
+                    outcome: match down.contains(&name) {
+                        true => Outcome::Down(Reason::new(ReasonCode::TcpRefused, "refused")),
+                        false => Outcome::Up,
+                    },
+                    phases: Phases::default(),
+                    observation: None,
+                    certificate: None,
+                }
+            };
+            let results = MONITORS.map(result).to_vec();
+            let stored = engine.results(&region("a"), results).await.unwrap();
+            stored.durable().await.unwrap();
+            engine.views(None).await.unwrap();
+            self.scene.clock.advance(secs(5));
+            engine.review_outages().await;
+            while self.inbox.try_recv().is_ok() {}
+        }
+    }
+
+    /// The outage incidents, oldest first.
+    fn incidents(&self) -> Vec<Arc<Incident>> {
+        let mut all = self.scene.engine.incidents(false);
+        all.retain(|incident| outages::monitors_of(incident).is_some());
+        all.reverse();
+        all
+    }
+
+    /// Their notifications, as the event and the monitors in the title.
+    fn notifications(&self) -> Vec<String> {
+        let incidents = self.incidents();
+        let rows = self.scene.rows().into_iter();
+        rows.filter_map(|row| {
+            let mut incidents = incidents.iter();
+            let incident = incidents.find(|one| row.subject == RowSubject::Incident(one.id))?;
+            let (monitors, _) = incident.reason.text.split_once(" down")?;
+            Some(format!("{}: {monitors}", row.event))
+        })
+        .collect()
+    }
+}
+
+#[tokio::test]
+async fn each_outage_is_notified_once_in_groups_and_resolved_on_recovery() {
+    let mut world = World::start().await;
+    world.run(&[]).await;
+    assert!(world.notifications().is_empty());
+    world.run(&["api", "db"]).await;
+    let first = world.incidents()[0].id;
+    let acknowledged = world.scene.engine.acknowledge(by(), first, String::new());
+    acknowledged.await.unwrap();
+    world.run(&["api", "db", "web"]).await;
+    let mut expected = vec!["system.opened: api, db are", "system.opened: web is"];
+    assert_eq!(world.notifications(), expected);
+
+    let mut world = world.restart().await;
+    world.run(&["api", "db", "web"]).await;
+    world.run(&["db", "web"]).await;
+    assert_eq!(world.notifications(), expected);
+    world.run(&["api", "web"]).await;
+    expected.extend(["system.opened: api is", "system.resolved: api, db are"]);
+    assert_eq!(world.notifications(), expected);
+    assert_eq!(world.incidents()[0].resolution, Some(Resolution::Recovered));
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_manually_resolved_outage_is_notified_again_only_after_a_recovery() {
+    let mut world = World::start().await;
+    world.run(&["api"]).await;
+    let id = world.incidents()[0].id;
+    world.scene.engine.resolve(by(), id, true).await.unwrap();
+    world.run(&["api"]).await;
+    let mut world = world.restart().await;
+    world.run(&["api"]).await;
+    assert_eq!(world.incidents().len(), 1);
+    world.run(&[]).await;
+    let mut world = world.restart().await;
+    world.run(&["api"]).await;
+    assert_eq!(world.incidents().len(), 2);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn missing_results_do_not_resolve_an_outage_but_pausing_closes_it() {
+    let mut world = World::start().await;
+    world.run(&["api"]).await;
+    let engine = &world.scene.engine;
+    for _ in 0..3 {
+        world.scene.clock.advance(secs(600));
+        engine.views(None).await.unwrap();
+        engine.review_outages().await;
+    }
+    assert!(world.incidents()[0].is_open());
+    engine.pause_monitor(by(), "api", true).await.unwrap();
+    world.run(&[]).await;
+    assert_eq!(world.incidents()[0].resolution, Some(Resolution::Paused));
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn the_routes_and_silences_of_the_monitor_apply() {
+    let mut world = World::start().await;
+    let engine = world.scene.engine.clone();
+    let team = world.scene.channel("team").await;
+    let route = RouteDraft {
+        name: "team".to_owned(),
+        monitors: vec!["api".to_owned()],
+        to: vec!["team".to_owned()],
+        ..RouteDraft::default()
+    };
+    engine.save_route(by(), route, None).await.unwrap();
+    let silence = SilenceDraft {
+        reason: "deployment".to_owned(),
+        monitors: vec!["api".to_owned()],
+        span: Some(secs(150)),
+        ..SilenceDraft::default()
+    };
+    engine.create_silence(by(), silence).await.unwrap();
+    world.run(&["api"]).await;
+    assert!(world.notifications().is_empty());
+    world.run(&["api"]).await;
+    assert_eq!(world.notifications(), ["system.opened: api is"]);
+    assert_eq!(world.incidents()[0].told[0].channel, team.id);
+    world.scene.stop().await;
+}

@@ -1,0 +1,98 @@
+//! Changes one region in many monitors. The change is a plan, so it is applied in one commit.
+
+use std::sync::Arc;
+
+use tonic::Status;
+use vigilmon_common::fleet::coverage::RegionChange;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Region;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::time::Time;
+use vigilmon_proto::v1;
+
+use super::{count, problems_to_wire};
+use crate::engine::{Actor, Configuration, Object, Plan, Save};
+use crate::grpc::filter::Filter;
+use crate::grpc::{Api, error};
+
+impl Api {
+    pub(super) async fn change_region(
+        &self,
+        by: Actor,
+        request: v1::ReassignRegionRequest,
+    ) -> Result<v1::ReassignRegionResponse, Status> {
+        let on = self.engine.configuration();
+        let change = requested_change(&request, &on)?;
+        let filter = Filter::asked::<v1::MonitorStatus>(Vec::new(), request.labels)?;
+        let plan = match plan(&change, &filter, &on, self.engine.clock().now()) {
+            Ok(plan) => plan,
+            // A status holds only a few problems, so a dry run returns them in the response.
+            Err(problems) if request.dry_run => {
+                return Ok(v1::ReassignRegionResponse {
+                    problems: problems_to_wire(&problems),
+                    ..Default::default()
+                });
+            }
+            Err(problems) => return Err(error::invalid(&problems)),
+        };
+        let response = v1::ReassignRegionResponse {
+            steps: self.plan_steps(&on, &plan),
+            unchanged: count(plan.unchanged),
+            problems: Vec::new(),
+        };
+        if !request.dry_run {
+            self.engine.apply(by, plan).await.map_err(error::status)?;
+        }
+        Ok(response)
+    }
+}
+
+fn requested_change(
+    request: &v1::ReassignRegionRequest,
+    on: &Configuration,
+) -> Result<RegionChange, Status> {
+    let existing = |id: &str| {
+        let region = Region::parse(id).ok();
+        let region = region.filter(|region| on.regions.contains_key(region));
+        region.ok_or_else(|| error::not_found(Object::Region, id))
+    };
+    match (request.old_region.as_str(), request.new_region.as_str()) {
+        ("", "") => Err(error::invalid_field(
+            "new_region",
+            "no region is specified",
+            "set old_region, new_region or both",
+        )),
+        ("", new) => Ok(RegionChange::Assign(existing(new)?)),
+        (old, "") => Ok(RegionChange::Unassign(existing(old)?)),
+        (old, new) => Ok(RegionChange::Replace(existing(old)?, existing(new)?)),
+    }
+}
+
+fn plan(
+    change: &RegionChange,
+    filter: &Filter,
+    on: &Configuration,
+    now: Time,
+) -> Result<Plan, Problems> {
+    let mut plan = Plan {
+        etag: on.etag.clone(),
+        audit_detail: Some(change.to_string()),
+        ..Plan::default()
+    };
+    let mut problems = Problems::none();
+    let monitors = on.monitors.values();
+    for former in monitors.filter(|monitor| filter.takes(&monitor.spec.labels, || None)) {
+        match change.apply(&former.spec) {
+            Ok(Some(spec)) => plan.monitors.push(Save {
+                former: Some(Arc::clone(former)),
+                now: Arc::new(Monitor {
+                    spec,
+                    ..former.saved_again(now)
+                }),
+            }),
+            Ok(None) => plan.unchanged += 1,
+            Err(found) => problems.extend(found),
+        }
+    }
+    problems.or(plan)
+}

@@ -1,0 +1,161 @@
+use reqwest::header::HeaderMap;
+use rustls_pki_types::PrivateKeyDer;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+use tokio_rustls::TlsAcceptor;
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::notify::delivery::Attempted;
+use vigilmon_common::notify::service::Reply;
+use vigilmon_common::proxy::ProxySettings;
+
+use super::*;
+use crate::notify::testkit::now;
+
+/// A poster and the listener of its proxy. The tests play the proxy and the destination.
+async fn poster(policy: AddressPolicy, remote_dns: bool) -> (Poster, TcpListener) {
+    vigilmon_runtime::tls::install_provider();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://ann:hunter2@{}", listener.local_addr().unwrap());
+    let settings = ProxySettings {
+        proxy: Some(Proxy::parse(&url).unwrap()),
+        no_proxy: Vec::new(),
+        remote_dns,
+    };
+    (
+        Poster::new(Arc::new(policy)).unwrap().with_proxy(settings),
+        listener,
+    )
+}
+
+async fn post(poster: &Poster, url: &str) -> Attempted {
+    let answer = |reply: &Reply| reply.answer(&String::from_utf8_lossy(&reply.body));
+    poster
+        .post(url, HeaderMap::new(), "{}".to_owned(), now(), answer)
+        .await
+}
+
+async fn respond(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    request_end: &str,
+    response: &str,
+) -> String {
+    let mut request = Vec::new();
+    while !request.ends_with(request_end.as_bytes()) {
+        request.push(stream.read_u8().await.unwrap());
+    }
+    stream.write_all(response.as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+    String::from_utf8(request).unwrap()
+}
+
+async fn accept_connect(listener: &TcpListener, status: u16) -> (TcpStream, String) {
+    let (mut stream, _) = listener.accept().await.unwrap();
+    let request = respond(
+        &mut stream,
+        "\r\n\r\n",
+        &format!("HTTP/1.1 {status} x\r\n\r\n"),
+    )
+    .await;
+    (stream, request)
+}
+
+#[tokio::test]
+async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname() {
+    let (mut poster, listener) = poster(AddressPolicy::local(), false).await;
+    let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+    let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
+    let server = rustls::ServerConfig::builder().with_no_client_auth();
+    let acceptor = TlsAcceptor::from(Arc::new(
+        server
+            .with_single_cert(vec![own.cert.der().clone()], key)
+            .unwrap(),
+    ));
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(own.cert.der().clone()).unwrap();
+    poster.tls = Arc::new(
+        rustls::ClientConfig::builder()
+            .with_root_certificates(roots)
+            .with_no_client_auth(),
+    );
+
+    let serve = async {
+        let (stream, connect) = accept_connect(&listener, 200).await;
+        let mut stream = acceptor.accept(stream).await.unwrap();
+        let response = "HTTP/1.1 400 Bad Request\r\ncontent-length: 7\r\n\r\nno text";
+        (connect, respond(&mut stream, "{}", response).await, stream)
+    };
+    let (attempted, (connect, request, _stream)) = tokio::join!(
+        Box::pin(post(&poster, "https://u:p@localhost/hook?a=b#c")),
+        Box::pin(serve)
+    );
+    assert_eq!(attempted.detail, "HTTP 400: no text");
+    assert!(connect.starts_with("CONNECT 127.0.0.1:443 "), "{connect}");
+    assert!(connect.contains("Proxy-Authorization: Basic YW5uOmh1bnRlcjI=\r\n"));
+    assert!(
+        request.starts_with("POST /hook?a=b HTTP/1.1\r\n"),
+        "{request}"
+    );
+    for header in [
+        "host: localhost",
+        "authorization: Basic dTpw",
+        "content-type: application/json",
+        "content-length: 2",
+    ] {
+        assert!(request.contains(&format!("\r\n{header}\r\n")), "{request}");
+    }
+    assert!(!request.contains("YW5u"), "{request}");
+
+    let serve = async {
+        acceptor
+            .accept(accept_connect(&listener, 200).await.0)
+            .await
+            .is_err()
+    };
+    let (attempted, is_aborted) = tokio::join!(
+        Box::pin(post(&poster, "https://127.0.0.1/")),
+        Box::pin(serve)
+    );
+    assert!(
+        is_aborted && attempted.detail.contains("certificate"),
+        "{attempted:?}"
+    );
+    assert!(
+        attempted.detail.contains("through proxy 127.0.0.1:"),
+        "{attempted:?}"
+    );
+}
+
+#[tokio::test]
+async fn the_address_policy_applies_before_the_proxy_is_contacted() {
+    for remote_dns in [false, true] {
+        let (poster, listener) = poster(AddressPolicy::new(Vec::new()), remote_dns).await;
+        for host in ["127.0.0.1", "localhost", "[::1]", "2130706433"] {
+            let detail = post(&poster, &format!("https://{host}/")).await.detail;
+            assert!(
+                detail.starts_with("address not allowed: "),
+                "{host}: {detail}"
+            );
+        }
+        assert!(listener.into_std().unwrap().accept().is_err());
+    }
+}
+
+#[tokio::test]
+async fn remote_dns_sends_the_hostname_and_is_suggested_after_a_403() {
+    for (remote_dns, target) in [(false, "127.0.0.1:443"), (true, "localhost:443")] {
+        let (poster, listener) = poster(AddressPolicy::local(), remote_dns).await;
+        let (Attempted { detail, .. }, (_stream, connect)) = tokio::join!(
+            post(&poster, "https://localhost/secret"),
+            accept_connect(&listener, 403)
+        );
+        assert!(
+            connect.starts_with(&format!("CONNECT {target} ")),
+            "{connect}"
+        );
+        assert!(
+            detail.contains("HTTP 403") && !detail.contains("secret"),
+            "{detail}"
+        );
+        assert_eq!(detail.contains("--proxy-remote-dns"), !remote_dns);
+    }
+}

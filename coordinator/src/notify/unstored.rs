@@ -1,0 +1,64 @@
+//! Best-effort delivery that bypasses the outbox, for use while the store is unavailable.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::delivery::{Answer, FailureKind};
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::Row;
+use vigilmon_runtime::clock::SharedClock;
+
+use super::attempt::{Attempt, Senders};
+
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+
+impl Senders {
+    /// Sends all rows concurrently, and retries transient failures until `limit` has passed.
+    /// Failures are only logged.
+    pub async fn send_unstored(
+        &self,
+        rows: &[Row],
+        routing: &Routing,
+        clock: &SharedClock,
+        limit: Duration,
+    ) {
+        let deliveries = rows.iter().filter_map(|row| {
+            let channel = routing.channels.get(&row.channel)?;
+            channel.disabled.is_none().then_some(async move {
+                if timeout(limit, self.deliver(channel, row, clock))
+                    .await
+                    .is_err()
+                {
+                    tracing::error!(channel = %channel.name, "unstored notification timed out");
+                }
+            })
+        });
+        let deliveries: Vec<_> = deliveries.collect();
+        join_all(deliveries).await;
+    }
+
+    async fn deliver(&self, channel: &Channel, row: &Row, clock: &SharedClock) {
+        let attempt = Attempt {
+            rows: std::slice::from_ref(row),
+            copy_of: None,
+            down_now: None,
+        };
+        let mut backoff = FIRST_BACKOFF;
+        loop {
+            let attempted = self.send(channel, &attempt, clock.now()).await;
+            let (name, detail) = (&channel.name, attempted.detail);
+            let Answer::Failed(failure) = attempted.answer else {
+                tracing::info!(channel = %name, detail, "unstored notification attempted");
+                return;
+            };
+            tracing::warn!(channel = %name, error = failure.text, "unstored notification failed");
+            if failure.kind != FailureKind::Transient {
+                return;
+            }
+            sleep(backoff.max(failure.retry_after.unwrap_or_default())).await;
+            backoff *= 2;
+        }
+    }
+}

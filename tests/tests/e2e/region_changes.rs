@@ -1,0 +1,75 @@
+//! Regions without agents, and the commands that change a region in all monitors.
+
+use std::time::Duration;
+
+use serde_json::json;
+use vigilmon_tests::target::{Behaviour, Target};
+
+use crate::scene::{HOOK, SOON, Scene};
+
+#[test]
+fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
+    let scene = Scene::start();
+    let target = Target::start();
+    target.behave(Behaviour::status(503));
+    scene.cli.ok(&["region", "add", "vacant"]);
+    let line = format!(
+        "monitor add site --http {} --every 1s --regions us-east,vacant",
+        target.url()
+    );
+    let added = scene.cli.run(&line.split(' ').collect::<Vec<_>>());
+    assert!(added.err.contains("cannot be reached"), "{added:#?}");
+
+    let within = Duration::from_secs(20) + SOON;
+    let opened = scene.receiver.wait_for(HOOK, "the outage", within, |one| {
+        one.kind() == "system.opened"
+    });
+    assert_eq!(opened.body["data"]["system"]["affected"], json!(["site"]));
+    let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
+    assert!(doctor.contains("down without a quorum: site"), "{doctor}");
+    scene.cli.ok(&["region", "unassign", "vacant"]);
+    scene.wait_for("incident.opened", "site");
+}
+
+#[test]
+fn a_region_is_changed_in_the_selected_monitors_and_audited() {
+    let scene = Scene::start();
+    let target = Target::start();
+    let run = |line: &str| scene.cli.run(&line.split(' ').collect::<Vec<_>>());
+    let strict = ["--regions", "us-east,eu-west", "--quorum", "2"];
+    scene.watch("strict", &target.url(), &strict);
+    let single = ["--regions", "us-east", "--label", "team=web"];
+    scene.watch("single", &target.url(), &single);
+
+    let rejected = run("region unassign us-east");
+    assert_eq!(rejected.code, 1, "{rejected:#?}");
+    for problem in [
+        "single: it would have no regions",
+        "strict: its quorum of 2",
+    ] {
+        assert!(rejected.err.contains(problem), "{rejected:#?}");
+    }
+    assert_eq!(scene.cli.run(&["region", "replace", "us-east", ""]).code, 2);
+    let planned = run("region replace us-east eu-west --label team=web --dry-run");
+    assert!(
+        planned.out.contains("plan: 0 new, 1 changed"),
+        "{planned:#?}"
+    );
+    let applied = run("region replace us-east eu-west --label team=web");
+    assert!(
+        applied.out.contains("applied: 0 new, 1 changed"),
+        "{applied:#?}"
+    );
+    vigilmon_tests::wait::until_a_command_says("the change is audited", SOON, || {
+        scene.cli.rows(&["audit"]).iter().any(|entry| {
+            entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
+        })
+    });
+}
+
+#[test]
+fn the_sample_config_file_creates_no_region() {
+    let sample = include_str!("../../../deploy/config/coordinator.toml");
+    let sample: toml::Table = sample.parse().unwrap();
+    assert!(!sample.contains_key("regions"));
+}
