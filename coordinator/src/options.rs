@@ -97,8 +97,8 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub allow_net: Vec<String>,
-    /// HTTP proxy for notifications other than email, such as http://user:password@host:3128
-    /// [default: none]
+    /// HTTP proxy for the alive URL and for notifications other than email, such as
+    /// http://user:password@host:3128 [default: none]
     #[arg(
         long,
         value_name = "URL",

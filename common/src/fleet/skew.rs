@@ -69,6 +69,19 @@ pub struct Skew {
     pub since: Time,
 }
 
+impl Skew {
+    /// When the skew began, or [`Time::EPOCH`] if that is unknown. Skew is not stored, so one that
+    /// was confirmed during the warm-up may date from before the coordinator started.
+    #[must_use]
+    pub fn began(&self, warm_up_end: Time) -> Time {
+        if self.since < warm_up_end {
+            Time::EPOCH
+        } else {
+            self.since
+        }
+    }
+}
+
 /// The state of one agent's clock, which changes only after several readings agree.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SkewTracker {
@@ -167,6 +180,16 @@ mod tests {
             have: None,
             health,
         }
+    }
+
+    #[test]
+    fn a_skew_confirmed_during_the_warm_up_has_no_known_beginning() {
+        let skew = Skew {
+            ahead_millis: 30_000,
+            since: NOW,
+        };
+        assert_eq!(skew.began(NOW.moved(1)), Time::EPOCH);
+        assert_eq!(skew.began(NOW), NOW);
     }
 
     #[test]

@@ -183,6 +183,10 @@ fn widen_circle(
     notify: &[ChannelId],
     routing: &Routing,
 ) {
+    // `outage_recipients` has already chosen these channels, and has left out the silenced ones.
+    if outages::monitors_of(incident).is_some() {
+        return;
+    }
     let picked = match kind {
         TransitionKind::Opened | TransitionKind::Widened | TransitionKind::Narrowed => {
             picked(incident, notify, routing)

@@ -60,9 +60,9 @@ pub fn cause(
         format!("incident {} of {name} (closed)", incident.id)
     }));
     let summary = format!(
-        "the database lost commits in a failover: changes and pings between {} and {} UTC may be \
-         missing; repeat edits and token revocations, check for alerts that are still open, then \
-         resolve this incident with --force",
+        "the database lost commits in a failover. Changes and pings between {} and {} UTC may be \
+         missing. Repeat edits and token revocations, and check for alerts that are still open. \
+         Then resolve this incident with --force",
         timestamp(from.min(to)),
         timestamp(to),
     );

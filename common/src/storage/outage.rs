@@ -104,6 +104,7 @@ pub struct Report {
     from: Time,
     to: Time,
     has_results: bool,
+    is_incomplete: bool,
     failures: HashMap<MonitorId, Failures>,
 }
 
@@ -122,6 +123,7 @@ impl Report {
             from,
             to,
             has_results: false,
+            is_incomplete: false,
             failures: HashMap::new(),
         }
     }
@@ -151,6 +153,11 @@ impl Report {
         true
     }
 
+    /// Records that some results could not be read.
+    pub const fn mark_incomplete(&mut self) {
+        self.is_incomplete = true;
+    }
+
     /// Returns the final text of the incident. Monitors that failed in the most regions come first,
     /// and monitors without a name are omitted.
     #[must_use]
@@ -161,8 +168,13 @@ impl Report {
             .collect();
         named.sort_by(|(a, of_a), (b, of_b)| (of_b.regions.len(), a).cmp(&(of_a.regions.len(), b)));
         let finding = match named.len() {
+            0 if self.is_incomplete => "the results for that period could not be read".to_owned(),
+            count if self.is_incomplete => {
+                format!("at least {} had failed checks", counted(count, "monitor"))
+            }
             0 if self.has_results => "no reported check failed in that period".to_owned(),
-            0 => "agents reported no results for that period".to_owned(),
+            // Agents may have reported results that were sealed since, which the report omits.
+            0 => "no results for that period were available for this report".to_owned(),
             count => format!("{} had failed checks", counted(count, "monitor")),
         };
         let summary = format!(
@@ -213,6 +225,20 @@ mod tests {
                 "m2 (failed in 2 regions between 1970-01-01 00:00:12 and 1970-01-01 00:00:15 UTC)",
                 "m1 (failed in 1 region between 1970-01-01 00:00:11 and 1970-01-01 00:00:11 UTC)",
             ]
+        );
+    }
+
+    #[test]
+    fn an_incomplete_report_does_not_claim_that_nothing_failed() {
+        let mut report = Report::new(Time::from_secs(10), Time::from_secs(20));
+        let (id, region) = (MonitorId::from_bytes([1; 16]), Region::parse("us-east"));
+        report.add(id, &region.unwrap(), Time::from_secs(15), &Outcome::Up);
+        report.mark_incomplete();
+        assert!(
+            report
+                .cause(|_| None)
+                .summary
+                .ends_with("could not be read")
         );
     }
 

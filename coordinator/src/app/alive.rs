@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::proxy::ProxySettings;
+use vigilmon_common::proxy::{Bypass, ProxySettings};
 
 use crate::engine::Handle;
 use crate::options::Alive;
@@ -25,6 +25,8 @@ pub(super) async fn run(
     if proxy.proxy.is_some() {
         let choose = move |url: &url::Url| Some(proxy.proxy_for(url)?.url().expose().to_owned());
         client = client.proxy(reqwest::Proxy::custom(choose));
+    } else if proxy.no_proxy.contains(&Bypass::All) {
+        client = client.no_proxy();
     }
     let client = client
         .user_agent(concat!("Vigilmon/", env!("CARGO_PKG_VERSION")))

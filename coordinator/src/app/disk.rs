@@ -84,7 +84,10 @@ impl OutageMarker<'_> {
         }
         let mut options = File::options();
         options.create(true).append(true).mode(0o600);
-        options.open(unset).map(drop)
+        if let Err(error) = options.open(unset) {
+            tracing::warn!(%error, "cannot create the outage-marker file; outages will not be recorded");
+        }
+        Ok(())
     }
 
     fn find(&self) -> io::Result<Option<(PathBuf, i64)>> {

@@ -65,8 +65,6 @@ pub struct AgentView {
     pub session: Option<SessionId>,
     /// Since when it has (not) had one.
     pub since: Time,
-    /// Whether it was gone for so long that its monitors went to others.
-    pub share_lost: bool,
     /// How many monitors are assigned to it.
     pub monitors: usize,
     /// Monitors that it cannot check.
@@ -504,7 +502,6 @@ impl AgentView {
             record,
             session: None,
             since,
-            share_lost: false,
             monitors: 0,
             rejected: Vec::new(),
             health: None,

@@ -58,7 +58,7 @@ impl Condition {
             Self::Recovered => Some((Resolution::Recovered, "recovered")),
             Self::Superseded => Some((
                 Resolution::Reassigned,
-                "still down, now reported in a regular incident",
+                "still down; a monitor incident is now open",
             )),
             Self::Paused => Some((Resolution::Paused, "paused")),
             Self::Removed => Some((Resolution::Removed, "removed or renamed")),

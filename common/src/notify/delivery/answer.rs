@@ -134,7 +134,7 @@ pub struct Failure {
     pub text: String,
     /// How long the receiver asked to be left alone.
     pub retry_after: Option<Duration>,
-    /// Whether the service responded with an HTTP 4xx status.
+    /// Whether the service responded with an HTTP 4xx status other than 408 and 425.
     pub is_client_error: bool,
 }
 
@@ -195,7 +195,8 @@ impl Answer {
             kind,
             text,
             retry_after,
-            is_client_error: matches!(status, 400..=499),
+            // 408 and 425 concern the timing of a request, not its content or credentials.
+            is_client_error: matches!(status, 400..=499) && !matches!(status, 408 | 425),
         })
     }
 }

@@ -5,8 +5,8 @@
 //! Two rules keep those from delaying other alerts:
 //!
 //! - Only rejections of different notifications, with no delivery in between, start the backoff.
-//! - A notification that was never rejected goes first, newest first, and does not wait for the
-//!   retries of rejected ones.
+//! - A notification that was never rejected goes first, and does not wait for the retries of
+//!   rejected ones. The newest and the oldest take turns, so that new ones cannot starve old ones.
 //!
 //! The state is not stored. After a restart, the next rejections start the backoff again.
 
@@ -44,6 +44,8 @@ struct Backoff {
     retry_at: Time,
     /// Earliest attempt of any other row.
     fresh_at: Time,
+    /// Whether the oldest of those other rows goes next, instead of the newest.
+    oldest_next: bool,
 }
 
 impl Rejections {
@@ -61,6 +63,7 @@ impl Rejections {
             delay: DELAY_MIN,
             retry_at: now + DELAY_MIN,
             fresh_at: now,
+            oldest_next: false,
         });
         // Requests that were already in flight do not increase the delay.
         if now >= backoff.retry_at {
@@ -93,20 +96,40 @@ impl Rejections {
 
     /// When the first of the waiting rows can start.
     pub(super) fn next_start(&self, due: &BTreeSet<Due>) -> Option<Time> {
-        if self.backoff.is_none() {
+        let Some(backoff) = &self.backoff else {
             return due.first().map(|(at, _)| *at);
+        };
+        let floor = backoff.fresh_at.min(backoff.retry_at);
+        let mut earliest = self.start(*due.first()?);
+        for row in due {
+            // Rows are sorted by due time, so none of the rest can start earlier.
+            if row.0.max(floor) >= earliest {
+                break;
+            }
+            earliest = earliest.min(self.start(*row));
         }
-        due.iter().map(|row| self.start(*row)).min()
+        Some(earliest)
     }
 
-    /// The waiting row to start now.
-    pub(super) fn pick(&self, due: &BTreeSet<Due>, now: Time) -> Option<Due> {
-        if self.backoff.is_none() {
+    /// Chooses the waiting row to start now.
+    pub(super) fn pick(&mut self, due: &BTreeSet<Due>, now: Time) -> Option<Due> {
+        let Some(backoff) = &self.backoff else {
             return due.first().copied();
-        }
+        };
         let mut ready = due.iter().copied().filter(|row| self.start(*row) <= now);
         let fresh = ready.clone().filter(|(_, id)| !self.rows.contains(id));
-        fresh.max_by_key(|(_, id)| *id).or_else(|| ready.next())
+        let fresh = if backoff.oldest_next {
+            fresh.min_by_key(|(_, id)| *id)
+        } else {
+            fresh.max_by_key(|(_, id)| *id)
+        };
+        if fresh.is_none() {
+            return ready.next();
+        }
+        if let Some(backoff) = &mut self.backoff {
+            backoff.oldest_next = !backoff.oldest_next;
+        }
+        fresh
     }
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {

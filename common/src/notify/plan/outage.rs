@@ -43,7 +43,11 @@ pub fn outage_recipients(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::system;
+    use crate::fleet::unjudged::outages;
+    use crate::incident::{IncidentLog, NotifiedChannel};
     use crate::notify::channel::Route;
+    use crate::notify::plan::plan;
     use crate::notify::testkit::{START, channel_id, incident, route, routing};
 
     fn for_events(n: u8, event: &str) -> Route {
@@ -51,6 +55,22 @@ mod tests {
             events: vec![event.to_owned()],
             ..route(n, &[n])
         }
+    }
+
+    #[test]
+    fn a_system_route_does_not_add_a_channel_that_was_left_out() {
+        let routes = vec![for_events(1, "system"), for_events(2, "system")];
+        let routing = routing(&[1, 2], routes);
+        let cause = outages::cause(outages::about(1), &[], &BTreeSet::new(), START);
+        let mut incident = system::open(&mut IncidentLog::default(), cause, routing.epoch, START);
+        incident.told = vec![NotifiedChannel {
+            channel: channel_id(1),
+            events: Vec::new(),
+            opened: false,
+        }];
+        let rows = plan(&mut incident, &[], &routing, START, &mut || 1);
+        let notified: Vec<_> = rows.iter().map(|row| row.channel).collect();
+        assert_eq!(notified, [channel_id(1)]);
     }
 
     #[test]

@@ -27,7 +27,10 @@ impl Handle {
 impl Fleet {
     pub(super) async fn review_clock_skew(&mut self, now: Time) -> Result<(), Failure> {
         let skewed = self.skewed_agents(now);
-        let joined = skewed.iter().map(|(_, skew)| skew.since).max();
+        let joined = skewed
+            .iter()
+            .map(|(_, skew)| skew.began(self.skew_new_from))
+            .max();
         if let Some(cause) = skew::cause(skewed) {
             self.skew_unknown_until = Duration::ZERO;
             return self.keep_system(cause, joined, now).await;

@@ -21,8 +21,8 @@ impl Fleet {
     pub(super) async fn record_departures(&self, now: Time) -> Result<(), Failure> {
         let mut changes = Vec::new();
         for view in self.directory.write().agents_mut().values_mut() {
-            view.share_lost = view.session.is_none() && now.since(view.since) >= KEEPS_SHARE;
-            if view.share_lost && view.record.lost_at.is_none() {
+            let share_lost = view.session.is_none() && now.since(view.since) >= KEEPS_SHARE;
+            if share_lost && view.record.lost_at.is_none() {
                 view.record.lost_at = Some(view.since);
                 changes.push(Change::PutAgent(view.record.clone()));
             }

@@ -103,6 +103,8 @@ pub(crate) struct Fleet {
     looked_at: Time,
     /// The monotonic time until which a `clock_off` incident from before the start stays open.
     skew_unknown_until: Duration,
+    /// A skew that was confirmed before this time may date from before the start.
+    skew_new_from: Time,
     steps: ClockSteps,
     /// System incidents, by cause.
     system: BTreeMap<String, IncidentLog>,
@@ -134,6 +136,7 @@ impl Fleet {
             unjudged: Watch::new(now),
             looked_at: now,
             skew_unknown_until: context.clock.monotonic() + WARM_UP,
+            skew_new_from: now + WARM_UP,
             steps: ClockSteps::new(Arc::clone(&context.clock)),
             context,
             directory,

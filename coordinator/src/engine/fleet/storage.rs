@@ -79,7 +79,15 @@ impl Handle {
         let deadline = clock.monotonic() + WARM_UP;
         let (mut after, mut last_activity) = (HistoryNo(0), clock.monotonic());
         loop {
-            let chunks = self.stores().history.replay(after, PAGE_SIZE).await?;
+            let chunks = match self.stores().history.replay(after, PAGE_SIZE).await {
+                Ok(chunks) => chunks,
+                // An incident that stayed open would suppress the notification of the next outage.
+                Err(error) => {
+                    tracing::warn!(%error, "cannot read the history; the outage report is incomplete");
+                    report.mark_incomplete();
+                    break;
+                }
+            };
             after = chunks.last().map_or(after, |chunk| chunk.no);
             let mut is_active = self.awaits_agents(since);
             for found in chunks.iter().flat_map(|chunk| &chunk.results) {

@@ -50,10 +50,12 @@ fn repeated_4xx_responses_back_off_the_whole_channel() {
 }
 
 #[test]
-fn server_errors_do_not_back_off_the_channel() {
-    let mut desk = Desk::new();
-    let started = open(&mut desk, 1..=40);
-    assert_eq!(respond(&mut desk, started, 503, 0), 40);
+fn server_errors_and_timeouts_do_not_back_off_the_channel() {
+    for status in [408, 425, 503] {
+        let mut desk = Desk::new();
+        let started = open(&mut desk, 1..=40);
+        assert_eq!(respond(&mut desk, started, status, 0), 40, "{status}");
+    }
 }
 
 #[test]
@@ -110,6 +112,27 @@ fn the_newest_notification_goes_first_during_the_backoff() {
     desk.set_clock(-3_600);
     assert_eq!(desk.wait(9), NONE);
     assert_eq!(desk.wait(1), [41]);
+}
+
+#[test]
+fn new_notifications_do_not_starve_an_older_one() {
+    let mut desk = backed_off();
+    let started = open(&mut desk, [41]);
+    assert_eq!(respond(&mut desk, started, 400, 0), 1);
+    assert_eq!(open(&mut desk, 42..=45), NONE);
+    let mut order = Vec::new();
+    for _ in 0..125 {
+        let mut started = desk.wait(1);
+        while let Some(id) = started.pop() {
+            order.push(id);
+            started.extend(desk.finish(id, Answer::of_status(400, None)));
+        }
+    }
+    order.retain(|id| *id > 41);
+    assert!(
+        order.starts_with(&[42, 45, 43, 44]) || order.starts_with(&[45, 42, 44, 43]),
+        "{order:?}"
+    );
 }
 
 #[test]
