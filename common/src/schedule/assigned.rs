@@ -15,7 +15,7 @@ use crate::identity;
 use crate::result::Run;
 use crate::time::Time;
 
-/// Planned runs of one monitor at once: one, and one more when it came to mean something else.
+/// The most concurrent planned runs of one monitor: a slot and a first check.
 const PLANNED_MAX: u8 = 2;
 
 /// One monitor in the schedule.
@@ -34,6 +34,8 @@ pub(super) struct Entry {
     pub(super) due: Duration,
     /// It is a first run, outside the grid.
     pub(super) first: bool,
+    /// The previous run was a first check, which this run may overlap.
+    pub(super) follows_first: bool,
     /// It is due and waits.
     pub(super) waiting: bool,
     /// It waits for the monitor's own former run, not for a permit.
@@ -52,7 +54,7 @@ impl Entry {
     }
 
     pub(super) fn may_start(&self) -> bool {
-        self.running == 0 || (self.first && self.running < PLANNED_MAX)
+        self.running == 0 || ((self.first || self.follows_first) && self.running < PLANNED_MAX)
     }
 
     /// How long a due run waits before it ends as overload.
@@ -190,6 +192,7 @@ impl Scheduler {
                 slot: now.wall,
                 due: now.monotonic,
                 first: false,
+                follows_first: false,
                 waiting: false,
                 blocked: false,
                 running: 0,

@@ -10,7 +10,8 @@
 //! - Planned runs start every 5 ms, all that have come due together: late, never early. First
 //!   checks and runs asked for, for which somebody waits, start at their time.
 //! - Waiting for a permit is *lateness*, never latency. A planned run that cannot start within half
-//!   its interval ends as overload, so two planned starts are never closer than that half.
+//!   its interval ends as overload, so two planned starts are never closer than that half. Only a
+//!   first check may be followed sooner, by the next slot.
 //! - Runs asked for are outside the slots, go first, and have a share of the concurrency to themselves.
 //! - Timers are monotonic. A wall clock that steps changes what slots are called, not how many
 //!   checks start; no slot is ever called by a time in the future.

@@ -228,8 +228,13 @@ impl Scheduler {
         effects.push(Effect::Start(entry.due_run(lateness), ticket));
         self.load.started += 1;
         self.load.lateness_max = self.load.lateness_max.max(lateness);
-        // Half an interval at least between two starts, and slots only from here on.
-        let earliest = now.wall + entry.grid.interval() / 2;
+        // Slots start at least half an interval apart. A first check does not replace the next
+        // slot, because the detection time depends on every slot.
+        let earliest = match entry.first {
+            true => now.wall,
+            false => now.wall + entry.grid.interval() / 2,
+        };
+        entry.follows_first = entry.first;
         let next = entry
             .grid
             .at_or_after(earliest.max(entry.slot + Duration::from_millis(1)));

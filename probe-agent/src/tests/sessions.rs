@@ -66,7 +66,7 @@ fn monitor(n: u8, url: &str) -> Assignment {
         monitor: MonitorId::from_bytes([n; 16]),
         meaning: Meaning(u64::from(n)),
         spec_hash: u64::from(n),
-        interval: Duration::from_secs(3600),
+        interval: Duration::from_secs(86_400),
         place: Place::ALONE,
         check: check(url),
     }

@@ -115,10 +115,9 @@ fn at_an_interval_of_a_minute_an_outage_is_told_within_two_and_seconds_after_it_
         seen <= ALERT_WITHIN,
         "{seen:?} after the first failing answer"
     );
-    // A third of an interval in the long run; after its first check, which is at once everywhere, a
-    // monitor waits for slots that are at least half an interval away.
+    // One of the three regions checks every 20 seconds.
     let took = opened.at.duration_since(broken);
-    let limit = Duration::from_secs(60) + ALERT_WITHIN;
+    let limit = Duration::from_secs(20) + ALERT_WITHIN;
     assert!(took <= limit, "{took:?} after the outage");
 }
 

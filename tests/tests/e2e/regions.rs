@@ -136,7 +136,7 @@ fn a_new_monitor_is_checked_at_once_in_every_region() {
     let url = target.url();
     scene
         .cli
-        .ok(&["monitor", "add", "rare", "--http", &url, "--every", "1h"]);
+        .ok(&["monitor", "add", "rare", "--http", &url, "--every", "1d"]);
     let added = std::time::Instant::now();
     wait::until_true("every region has checked", SOON, || {
         REGIONS.iter().all(|region| target.hits_from(region) > 0)

@@ -97,7 +97,7 @@ fn every_slot_ends_as_a_start_an_overload_or_a_report() {
                 seen.extend(slots);
             }
         }
-        // The first run takes the place of the slots in the first half interval after it.
+        // A first check that waits for a permit replaces the slots that pass in the meantime.
         let mut slot = grid(n, secs(3)).after(begin + secs(5));
         while slot < end {
             let times = seen.iter().filter(|other| **other == slot).count();

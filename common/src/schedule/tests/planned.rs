@@ -13,7 +13,7 @@ fn a_new_monitor_is_checked_at_once_and_then_by_its_slots() {
     let starts = world.starts_of(1);
     let grid = grid(1, secs(30));
     assert_eq!(starts[0].run, Run::Slot(begin.wall));
-    assert!((3..=4).contains(&starts.len()), "{starts:?}");
+    assert_eq!(starts.len(), 4, "{starts:?}");
     for start in &starts[1..] {
         let Run::Slot(slot) = start.run else {
             panic!("a planned run is expected")
@@ -23,6 +23,23 @@ fn a_new_monitor_is_checked_at_once_and_then_by_its_slots() {
         assert!(start.wall.since(slot) <= most && start.lateness <= most);
     }
     assert!(world.missed.is_empty());
+}
+
+#[test]
+fn a_first_check_does_not_delay_or_replace_the_next_slot() {
+    for n in 0..50 {
+        for duration in [millis(20), secs(29)] {
+            let mut world = World::new(Limits::default());
+            world.lasts = duration;
+            let slot = grid(n, secs(30)).after(world.now.wall);
+            world.on(Input::Swap(vec![assignment(n, secs(30))]));
+            world.pass(secs(31));
+            let second = world.starts_of(n)[1];
+            assert_eq!(second.run, Run::Slot(slot), "monitor {n}");
+            assert!(second.lateness <= START_STEP + millis(1), "{second:?}");
+            assert!(world.overloaded.is_empty());
+        }
+    }
 }
 
 #[test]

@@ -103,7 +103,8 @@ proptest! {
         play(&events, &mut world);
         for n in 20..24 {
             let starts = world.starts_of(n);
-            for pair in starts.windows(2) {
+            // One of the first two starts is the first check, which is outside the slots.
+            for pair in starts.windows(2).skip(1) {
                 prop_assert!(pair[1].at.saturating_sub(pair[0].at) >= secs(2), "{pair:?}");
             }
         }
