@@ -24,6 +24,11 @@ use crate::session::{self, Upstream};
 use crate::simulation::Sim;
 use crate::world::{BEGIN, millis, secs};
 
+/// The longest graceful shutdown, as in the product's runner.
+pub(crate) const STOP_WITHIN: Duration = secs(5);
+/// The part of it in which running checks may finish.
+const CHECKS_END_WITHIN: Duration = secs(3);
+
 struct Agent {
     sim: Arc<Sim>,
     number: usize,
@@ -37,6 +42,7 @@ struct Agent {
     link: Option<(Sender<Upstream>, Receiver<Input>)>,
     underway: Vec<Underway>,
     is_blind: bool,
+    is_stopping: bool,
     load: Load,
 }
 
@@ -48,25 +54,31 @@ struct Underway {
     saw: Saw,
 }
 
-/// Runs an agent, and starts it again after each kill.
+/// Runs an agent, and starts it again after each kill or shutdown.
 pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
     let mut dice = Dice(sim.world.seed.rotate_left(16) ^ agent as u64);
-    for kill in sim
-        .world
-        .faults
-        .iter()
-        .filter(|fault| fault.kind == Kind::AgentKilled { agent })
-    {
-        if sim.now() < kill.at {
-            let _ = timeout_at(
-                sim.instant(kill.at),
-                Agent::new(&sim, agent, &mut dice).run(),
-            )
-            .await;
+    let (killed, stopped) = (Kind::AgentKilled { agent }, Kind::AgentStopped { agent });
+    let faults = sim.world.faults.iter();
+    for end in faults.filter(|fault| fault.kind == killed || fault.kind == stopped) {
+        if sim.now() < end.at {
+            let mut process = Agent::new(&sim, agent, &mut dice);
+            let _ = timeout_at(sim.instant(end.at), process.run()).await;
+            // A frozen process cannot handle the signal, so it is killed.
+            if end.kind == stopped && !sim.is_active(Kind::AgentFrozen { agent }) {
+                process.shut_down().await;
+            }
         }
-        sim.sleep_until(kill.until).await;
+        sim.sleep_until(end.until).await;
     }
-    Agent::new(&sim, agent, &mut dice).run().await;
+    let mut process = Agent::new(&sim, agent, &mut dice);
+    tokio::select! {
+        biased;
+        () = sim.stop_signals[agent].notified() => {}
+        () = process.run() => {}
+    }
+    if sim.is_active(stopped) {
+        process.shut_down().await;
+    }
 }
 
 impl Agent {
@@ -95,11 +107,12 @@ impl Agent {
             link: None,
             underway: Vec::new(),
             is_blind: false,
+            is_stopping: false,
             load: Load::default(),
         }
     }
 
-    async fn run(mut self) {
+    async fn run(&mut self) {
         let (sim, agent) = (self.sim.clone(), self.number);
         for fault in sim
             .world
@@ -126,28 +139,50 @@ impl Agent {
         self.work_until(FOR_EVER).await;
     }
 
+    /// Follows the product's runner: starts no more checks, and waits for running checks and acknowledgements.
+    async fn shut_down(&mut self) {
+        let began = self.sim.now();
+        self.sim.trace(format_args!("a{} shuts down", self.number));
+        self.sim.count("graceful shutdowns");
+        self.is_stopping = true;
+        while !self.underway.is_empty() && self.sim.now() < began + CHECKS_END_WITHIN {
+            self.step(began + CHECKS_END_WITHIN).await;
+        }
+        while self.session.is_connected()
+            && self.session.unacked() > 0
+            && self.sim.now() < began + STOP_WITHIN
+        {
+            self.step(began + STOP_WITHIN).await;
+        }
+    }
+
     async fn work_until(&mut self, end: Duration) {
         while self.sim.now() < end {
-            let session = self.session.next_wake().map(|at| at.since(self.clock));
-            let checks = self.underway.iter().map(|check| check.ends);
-            let wake = checks
-                .chain(session)
-                .chain(self.scheduler.next_wake())
-                .fold(end, Duration::min);
-            let message = async {
-                match &mut self.link {
-                    Some((_, inbound)) => inbound.receive().await,
-                    None => std::future::pending().await,
-                }
-            };
-            match timeout_at(self.sim.instant(wake), message).await {
-                Ok(Some((input, _))) => self.session(input),
-                Ok(None) => self.disconnect(),
-                Err(_) => {
-                    self.finish_checks();
-                    self.schedule(schedule::Input::Tick);
-                    self.session(Input::Tick);
-                }
+            self.step(end).await;
+        }
+    }
+
+    /// Handles the next message or timer, and returns by `end`. Cancel-safe.
+    async fn step(&mut self, end: Duration) {
+        let session = self.session.next_wake().map(|at| at.since(self.clock));
+        let checks = self.underway.iter().map(|check| check.ends);
+        let wake = checks
+            .chain(session)
+            .chain(self.scheduler.next_wake().filter(|_| !self.is_stopping))
+            .fold(end, Duration::min);
+        let message = async {
+            match &mut self.link {
+                Some((_, inbound)) => inbound.receive().await,
+                None => std::future::pending().await,
+            }
+        };
+        match timeout_at(self.sim.instant(wake), message).await {
+            Ok(Some((input, _))) => self.session(input),
+            Ok(None) => self.disconnect(),
+            Err(_) => {
+                self.finish_checks();
+                self.schedule(schedule::Input::Tick);
+                self.session(Input::Tick);
             }
         }
     }
@@ -249,6 +284,9 @@ impl Agent {
     }
 
     fn schedule(&mut self, input: schedule::Input) {
+        if self.is_stopping {
+            return;
+        }
         let (started, mut effects) = (self.sim.now(), Vec::new());
         self.scheduler.on(
             input,

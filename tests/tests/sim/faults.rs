@@ -1,11 +1,12 @@
 //! What goes wrong, and when. Each world has some sorts of faults often and others never: with all at once, they would
 //! hide each other.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
 use crate::dice::Dice;
-use crate::world::{RECEIVERS, World, secs};
+use crate::world::{RECEIVERS, REPLACEMENTS_MAX, World, secs};
 
 pub(crate) const FOR_EVER: Duration = secs(1_000_000);
 
@@ -46,6 +47,14 @@ pub(crate) enum Kind {
         how: Link,
     },
     AgentKilled {
+        agent: usize,
+    },
+    /// A graceful shutdown, as on SIGTERM.
+    AgentStopped {
+        agent: usize,
+    },
+    /// A replacement starts under a new name.
+    AgentAdded {
         agent: usize,
     },
     AgentFrozen {
@@ -127,6 +136,60 @@ pub(crate) fn plan(world: &World, dice: &mut Dice) -> Vec<Fault> {
     faults.retain(|fault| fault.at < world.trouble);
     faults.sort_by_key(|fault| fault.at);
     faults
+}
+
+/// Adds graceful restarts and rollouts, which overlap with the other faults of the world.
+pub(crate) fn add_rollouts(world: &mut World, dice: &mut Dice) {
+    let mut faults = std::mem::take(&mut world.faults);
+    // Most begin close to another fault.
+    let times: Vec<Duration> = faults.iter().map(|fault| fault.at).collect();
+    let trouble = world.trouble;
+    let pick_time = |dice: &mut Dice| match !times.is_empty() && dice.percent(70) {
+        true => (dice.pick(&times) + dice.span(secs(40))).saturating_sub(secs(20)),
+        false => dice.span(trouble),
+    };
+    for _ in 0..dice.below(3) {
+        let (at, agent) = (pick_time(dice), dice.below(world.initial_agents));
+        let longest = secs(dice.pick(&[5, 20, 90]));
+        faults.push(Fault {
+            at,
+            until: trouble.min(at + dice.span(longest)),
+            kind: Kind::AgentStopped { agent },
+        });
+    }
+    let common_start = pick_time(dice);
+    for region in 0..world.regions.len() {
+        let mut at = match dice.below(4) {
+            0 => continue,
+            1 => pick_time(dice),
+            _ => common_start,
+        };
+        let mut running: VecDeque<usize> = world.agents_in(region).collect();
+        for _ in 0..=dice.below(REPLACEMENTS_MAX) {
+            running.push_back(world.agents.len());
+            let added = Kind::AgentAdded {
+                agent: world.agents.len(),
+            };
+            world.agents.push(region);
+            let agent = running.pop_front().unwrap();
+            let stopped = match dice.percent(75) {
+                true => Kind::AgentStopped { agent },
+                false => Kind::AgentKilled { agent },
+            };
+            for kind in dice.pick(&[[added, stopped], [stopped, added]]) {
+                faults.push(Fault {
+                    at,
+                    until: FOR_EVER,
+                    kind,
+                });
+                let longest = secs(dice.pick(&[1, 10, 30]));
+                at += dice.span(longest);
+            }
+        }
+    }
+    faults.retain(|fault| fault.at < trouble);
+    faults.sort_by_key(|fault| fault.at);
+    world.faults = faults;
 }
 
 fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {

@@ -1,8 +1,11 @@
 //! The second part of a run: all faults are over, but dead agents stay dead. What is open must end in time; then single
 //! faults must be told in time; at last nothing may be lost.
 
+mod rollout;
+
 use std::collections::BTreeSet;
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -22,7 +25,7 @@ const SETTLING: Duration = secs(90);
 const HOUR: Duration = secs(3600);
 
 struct Healing<'a> {
-    sim: &'a Sim,
+    sim: &'a Arc<Sim>,
     dice: Dice,
     /// The living agents of each region.
     agents: Vec<Vec<usize>>,
@@ -30,7 +33,7 @@ struct Healing<'a> {
     monitors: Vec<(usize, MonitorSpec)>,
 }
 
-pub(crate) async fn run(sim: &Sim) {
+pub(crate) async fn run(sim: &Arc<Sim>) {
     sleep(SETTLING).await;
     sim.record().outages_were_told(sim);
     let mut healing = Healing::new(sim);
@@ -41,6 +44,9 @@ pub(crate) async fn run(sim: &Sim) {
         0 => healing.blind_region().await,
         1 => healing.stopped_job().await,
         _ => healing.broken_region().await,
+    }
+    if !sim.world.spare_agents.is_empty() {
+        healing.rollout().await;
     }
     healing
         .within(
@@ -67,10 +73,13 @@ fn by_slots(spec: &MonitorSpec) -> Duration {
 }
 
 impl<'a> Healing<'a> {
-    fn new(sim: &'a Sim) -> Self {
+    fn new(sim: &'a Arc<Sim>) -> Self {
         let (world, record) = (&sim.world, sim.record());
         let lives = |&agent: &usize| {
-            !sim.is_active(Kind::AgentKilled { agent }) && record.agents[agent].revoked_at.is_none()
+            (agent < world.initial_agents || sim.is_active(Kind::AgentAdded { agent }))
+                && !sim.is_active(Kind::AgentKilled { agent })
+                && !sim.is_active(Kind::AgentStopped { agent })
+                && record.agents[agent].revoked_at.is_none()
         };
         let active = record
             .monitors
@@ -212,8 +221,8 @@ impl<'a> Healing<'a> {
         .await;
     }
 
-    /// One or several outages of a monitor that shares its host, and so its budget, with no other.
-    async fn outages(&mut self) {
+    /// A monitor without an incident that can reach its quorum and shares its host, and so its budget, with no other.
+    fn monitor_to_time(&self) -> Option<(usize, MonitorSpec)> {
         let sim = self.sim;
         let fit = self.monitors.iter().find(|(monitor, spec)| {
             let on_its_host = self
@@ -224,7 +233,13 @@ impl<'a> Healing<'a> {
                 && self.watching(spec).len() >= required(spec)
                 && sim.record().monitors[*monitor].open.is_none()
         });
-        let Some((monitor, spec)) = fit.cloned() else {
+        fit.cloned()
+    }
+
+    /// One or several outages of one monitor.
+    async fn outages(&mut self) {
+        let sim = self.sim;
+        let Some((monitor, spec)) = self.monitor_to_time() else {
             return;
         };
         let (host, watching, name) = (sim.world.host(monitor), self.watching(&spec), &spec.name);

@@ -46,18 +46,21 @@ const REGRESSIONS: &[u64] = &[
 ];
 /// What the default seeds must reach, or the oracles would judge nothing.
 const HOURS_MIN: f64 = 1000.0;
-const SITUATIONS: [&str; 13] = [
+const SITUATIONS: [&str; 16] = [
     "back-fills",
     "blind regions",
     "escalations",
     "flapping monitors",
     "global incidents",
+    "graceful shutdowns",
     "kills at the commit of an incident",
     "outages timed",
+    "outages timed after a rollout",
     "quarantines",
     "refuted incidents",
     "regional incidents",
     "repeated messages",
+    "rollouts",
     "unobserved ends",
     "widenings",
 ];

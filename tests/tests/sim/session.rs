@@ -123,6 +123,10 @@ pub(crate) async fn serve(
             .lock()
             .unwrap()
             .insert(agent, from_engine);
+    } else if sim.has(Defect::DepartureNoticedLate) && sim.now() > sim.world.trouble {
+        sim.record().disconnected(sim, agent, session_id);
+        tokio::time::sleep(secs(60)).await;
+        engine.disconnect(id, session_id).await;
     } else {
         engine.disconnect(id, session_id).await;
         sim.record().disconnected(sim, agent, session_id);
@@ -202,6 +206,12 @@ impl Session<'_> {
                     how: Link::LosesDeltas,
                 }) => {}
             Effect::Send(message) => self.outbound.send(agent::Input::Received(message)),
+            Effect::Results { seq, .. }
+                if sim.has(Defect::ReplacementIgnored)
+                    && sim.world.spare_agents.contains(&agent) =>
+            {
+                inputs.push_back(Input::Durable(seq));
+            }
             Effect::Results { results, seq } => {
                 let places = sim.record().handed_over(sim, agent, &results, hidden_delay);
                 let results = self.with_invented_ups(results);

@@ -27,8 +27,10 @@ pub(crate) struct Sim {
     /// By how many milliseconds the coordinator's wall clock is ahead.
     pub(crate) clock_ahead: AtomicI64,
     pub(crate) coordinator: Mutex<Option<Arc<Coordinator>>>,
-    /// Rings after each check and each commit.
+    /// Rings after each check, each commit and the end of each session.
     pub(crate) changed: Notify,
+    /// One per agent. Ends its process for good in the recovery phase.
+    pub(crate) stop_signals: Vec<Notify>,
     begin: Instant,
     record: Mutex<Record>,
     prints: bool,
@@ -70,6 +72,7 @@ pub(crate) fn run(world: &World, mutant: Option<Mutant>, prints: bool) -> Report
                 clock_ahead: AtomicI64::new(0),
                 coordinator: Mutex::default(),
                 changed: Notify::new(),
+                stop_signals: world.agents.iter().map(|_| Notify::new()).collect(),
                 begin: Instant::now(),
                 record: Mutex::new(Record::new(world)),
                 prints,

@@ -20,7 +20,7 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
     let world = &sim.world;
     let mut stores = configured_stores(world).await;
     let mut coordinator = Coordinator::start(sim, &stores).await;
-    for agent in 0..world.agents.len() {
+    for agent in 0..world.initial_agents {
         tokio::spawn(agent::supervise(sim.clone(), agent));
     }
     for job in 0..world.jobs.len() {
@@ -94,6 +94,7 @@ async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
                 .await
                 .ok()?;
         }
+        Kind::AgentAdded { agent } => agent::supervise(sim.clone(), agent).await,
         Kind::Acknowledge => {
             for incident in engine()?.incidents(true) {
                 engine()?

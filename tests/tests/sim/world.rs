@@ -3,6 +3,7 @@
 //! All of them are known by their numbers. Times are true ones, counted from the beginning.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
@@ -22,6 +23,8 @@ pub(crate) const MAIL: usize = 1;
 pub(crate) const PAGER: usize = 2;
 pub(crate) const JOB_EVERY: Duration = secs(60);
 pub(crate) const JOB_GRACE: Duration = secs(20);
+/// The most agents that one rollout replaces in a region.
+pub(crate) const REPLACEMENTS_MAX: usize = 4;
 
 pub(crate) const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -37,6 +40,12 @@ pub(crate) struct World {
     pub(crate) regions: Vec<Region>,
     /// The region of each agent.
     pub(crate) agents: Vec<usize>,
+    /// How many agents run from the beginning. The others are replacements, which start at [`Kind::AgentAdded`].
+    ///
+    /// [`Kind::AgentAdded`]: faults::Kind::AgentAdded
+    pub(crate) initial_agents: usize,
+    /// Replacements for the rollout in the recovery phase. Empty if the world has no such rollout.
+    pub(crate) spare_agents: Range<usize>,
     pub(crate) has_references: bool,
     pub(crate) hosts: usize,
     pub(crate) monitors: Vec<Monitor>,
@@ -61,6 +70,8 @@ impl World {
         let mut world = Self {
             seed,
             agents: agents.collect(),
+            initial_agents: 0,
+            spare_agents: 0..0,
             regions: regions
                 .map(|n| Region::parse(&format!("r{n}")).unwrap())
                 .collect(),
@@ -84,7 +95,19 @@ impl World {
                 .monitors
                 .push(Monitor::new(MonitorId::from_bytes(dice.id()), spec, BEGIN));
         }
+        world.initial_agents = world.agents.len();
         world.faults = faults::plan(&world, dice);
+        // Rollouts are limited to some seeds to save time, and so that the regression seeds keep their faults.
+        if seed % 10 == 7 {
+            faults::add_rollouts(&mut world, dice);
+        }
+        if seed % 5 == 2 {
+            let first = world.agents.len();
+            for region in 0..world.regions.len() {
+                world.agents.extend([region; REPLACEMENTS_MAX]);
+            }
+            world.spare_agents = first..world.agents.len();
+        }
         world
     }
 
@@ -173,11 +196,19 @@ pub(crate) fn describe(spec: &MonitorSpec) -> String {
 
 impl fmt::Display for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (initial, replacements) = self.agents.split_at(self.initial_agents);
         writeln!(
             f,
             "seed {}: agents in regions {:?}, references {}",
-            self.seed, self.agents, self.has_references
+            self.seed, initial, self.has_references
         )?;
+        if !replacements.is_empty() {
+            let first = self.initial_agents;
+            writeln!(
+                f,
+                "  replacements from a{first} in regions {replacements:?}"
+            )?;
+        }
         writeln!(
             f,
             "  jobs {}, receivers {}, owners {}, flap hold {}s",

@@ -40,6 +40,7 @@ impl Record {
         if self.agents[agent].session == Some(session) {
             sim.trace(format_args!("a{agent} is lost"));
             self.agents[agent].lost_at = Some(sim.now());
+            sim.changed.notify_waiters();
         }
     }
 

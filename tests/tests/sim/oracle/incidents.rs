@@ -388,6 +388,7 @@ impl Record {
                         Kind::AgentRevoked { agent } => world.agents[agent] == region,
                         Kind::Link { agent, .. }
                         | Kind::AgentKilled { agent }
+                        | Kind::AgentStopped { agent }
                         | Kind::AgentFrozen { agent } => {
                             world.agents[agent] == region && touches(fault.at, fault.until)
                         }

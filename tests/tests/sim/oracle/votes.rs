@@ -176,6 +176,14 @@ pub(super) struct DownVote {
 }
 
 impl Votes<'_> {
+    /// The agents of a region, without replacements that have not connected yet.
+    fn agents_in(&self, region: usize) -> impl Iterator<Item = usize> {
+        let world = &self.sim.world;
+        world
+            .agents_in(region)
+            .filter(|&agent| agent < world.initial_agents || self.record.agents[agent].id.is_some())
+    }
+
     /// The checks of the present meaning that the engine has heard of, live or in a summary.
     fn known(&self, agent: usize) -> impl DoubleEndedIterator<Item = &Check> {
         let checks = self.monitor.checks[agent].iter();
@@ -281,7 +289,7 @@ impl Votes<'_> {
 
     /// Those of its agents, unless a region of two lacks their majority.
     pub(super) fn down_votes(&self, region: usize) -> Vec<DownVote> {
-        let agents: Vec<usize> = self.sim.world.agents_in(region).collect();
+        let agents: Vec<usize> = self.agents_in(region).collect();
         let objects = |&number: &usize| {
             let agent = &self.record.agents[number];
             let is_recent =
@@ -383,7 +391,7 @@ impl Votes<'_> {
 
     /// The agent of a region whose results alone make its vote.
     fn only_agent(&self, region: usize) -> Option<usize> {
-        let mut agents = self.sim.world.agents_in(region);
+        let mut agents = self.agents_in(region);
         agents
             .next()
             .filter(|_| agents.next().is_none() && !self.record.regions[region].was_quarantined)
