@@ -200,3 +200,19 @@ fn wait_until_sent(scene: &Scene, channel: &str) -> Value {
     });
     newest
 }
+
+#[test]
+fn doctor_reports_a_channel_while_its_deliveries_fail() {
+    let scene = Scene::start();
+    let target = Target::start();
+    scene.watch("site", &target.url(), &[]);
+    let is_reported = || {
+        let findings = scene.cli.run(&["doctor", "-o", "json"]).out;
+        findings.contains(&format!("{HOOK} has 1 undelivered notification"))
+    };
+    scene.receiver.behave(HOOK, Manner::Status(500));
+    target.behave(Behaviour::status(503));
+    wait::until_true("doctor reports the channel", SOON, is_reported);
+    scene.receiver.behave(HOOK, Manner::Accept);
+    wait::until_true("the report ends", SOON * 2, || !is_reported());
+}

@@ -50,6 +50,8 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
         assert!(rejected.err.contains(problem), "{rejected:#?}");
     }
     assert_eq!(scene.cli.run(&["region", "replace", "us-east", ""]).code, 2);
+    let same = run("region replace us-east us-east");
+    assert!(same.err.contains("regions are the same"), "{same:#?}");
     let planned = run("region replace us-east eu-west --label team=web --dry-run");
     assert!(
         planned.out.contains("plan: 0 new, 1 changed"),

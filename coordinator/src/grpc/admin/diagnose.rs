@@ -12,6 +12,7 @@ use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::row::{Row, RowState};
 use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::plural::counted;
 use vigilmon_common::session::assignment::RejectWhy;
@@ -41,13 +42,16 @@ impl Api {
     pub(super) async fn findings(&self) -> Result<Vec<Finding>, Status> {
         let now = self.engine.clock().now();
         let mut found = Vec::new();
+        // A store failure is reported below.
+        let stored = self.engine.stores().state.load().await;
+        let outbox = stored.map(|state| state.rows).unwrap_or_default();
         {
             let directory = self.engine.directory().read();
             found.extend(regions(&directory));
             found.extend(agents(&directory, now));
             found.extend(agent_tokens(&directory, now));
             found.extend(super::duplicate_agents::findings(&directory, now));
-            found.extend(channels(&directory));
+            found.extend(channels(&directory, &outbox));
             found.extend(links(&directory, &self.public_url));
             found.extend(status_pages(&directory));
         }
@@ -207,7 +211,10 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
     if agent.session.is_none() {
         let gone = Duration::from_secs(now.since(agent.since).as_secs());
         let gone = vigilmon_common::duration::format(gone);
-        let remedy = format!("{REVIVE}; if it is no longer needed, run `vigilmon agent revoke`");
+        let remedy = format!(
+            "if another agent replaced it, it is removed after a day; otherwise {REVIVE}, or run \
+             `vigilmon agent revoke`"
+        );
         return vec![warn(
             format!("{name} has been disconnected for {gone}"),
             &remedy,
@@ -282,7 +289,7 @@ fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
     found.take(FINDINGS_MAX).collect()
 }
 
-fn channels(directory: &Directory) -> Vec<Finding> {
+fn channels(directory: &Directory, outbox: &BTreeMap<u64, Row>) -> Vec<Finding> {
     let all = directory.channels();
     if all.is_empty() {
         let remedy = "add one with `vigilmon channel add`";
@@ -295,9 +302,23 @@ fn channels(directory: &Directory) -> Vec<Finding> {
         let remedy = "fix its destination in the dashboard or with `vigilmon apply`";
         Some(finding("channels", FindingLevel::Fail, text, remedy))
     });
+    let failed = outbox
+        .values()
+        .filter(|row| row.state == RowState::Pending && row.first_failed_at.is_some());
+    let mut retries: BTreeMap<_, Vec<&Row>> = BTreeMap::new();
+    for row in failed {
+        retries.entry(row.channel).or_default().push(row);
+    }
+    let failing = retries.iter().filter_map(|(id, rows)| {
+        let name = &all.get(id)?.name;
+        let count = counted(rows.len(), "undelivered notification");
+        let text = format!("{name} has {count}: {}", rows.last()?.last_error);
+        let remedy = format!("run `vigilmon channel deliveries {name}`");
+        Some(finding("channels", FindingLevel::Warn, text, &remedy))
+    });
     or_well(
         "channels",
-        off.collect(),
+        off.chain(failing).collect(),
         format!("{}, none disabled", counted(all.len(), "channel")),
     )
 }

@@ -64,7 +64,14 @@ fn requested_change(
         )),
         ("", new) => Ok(RegionChange::Assign(existing(new)?)),
         (old, "") => Ok(RegionChange::Unassign(existing(old)?)),
-        (old, new) => Ok(RegionChange::Replace(existing(old)?, existing(new)?)),
+        (old, new) => match (existing(old)?, existing(new)?) {
+            (old, new) if old == new => Err(error::invalid_field(
+                "new_region",
+                "the old and new regions are the same",
+                "specify two different regions",
+            )),
+            (old, new) => Ok(RegionChange::Replace(old, new)),
+        },
     }
 }
 
