@@ -69,6 +69,12 @@ impl Pool {
         Self { active, inactive }
     }
 
+    /// Whether the agent is connected or about to reconnect.
+    #[must_use]
+    pub fn is_active(&self, agent: AgentId) -> bool {
+        self.active.iter().any(|&(active, _)| active == agent)
+    }
+
     /// The agents that check `monitor`, sorted.
     #[must_use]
     pub fn choose(&self, monitor: MonitorId, is_capable: impl Fn(AgentId) -> bool) -> Vec<AgentId> {

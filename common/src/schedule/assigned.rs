@@ -203,13 +203,20 @@ impl Scheduler {
         let entry = self.assigned.get_mut(index)?;
         let re_meant = entry.assignment.meaning != assignment.meaning;
         let moved = entry.grid != grid;
+        let same_interval = entry.grid.interval() == interval;
         // Another slot makes a place in the queue of first checks void.
         let waits = moved && self.first.has(entry.reference(index));
         entry.assignment = assignment;
         entry.grid = grid;
         entry.destination = destination;
         if moved && !entry.first {
-            self.arm(index, grid.after(now.wall), now);
+            let (armed, due, next) = (entry.slot, entry.due, grid.after(now.wall));
+            // A new phase must not postpone the next check, so an earlier slot still runs once.
+            if same_interval && armed < next {
+                self.arm_at(index, armed, due, true);
+            } else {
+                self.arm(index, next, now);
+            }
         }
         (re_meant || waits).then_some(index)
     }

@@ -75,8 +75,8 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a quarantine ends a minute early", Number(|it| it.quarantine.end_after = secs(240)), "outlasts", 23),
     ("10 % quarantine a region", Number(|it| it.quarantine.begin_percent = 10), "30 %", 849),
     ("blindness is told late", Number(|it| it.quarantine.blind_after = secs(600)), "blind region", 15),
-    ("a departed agent's Up vote still counts", Part(DepartureNoticedLate), "holds after a rollout", 2),
-    ("a departed agent keeps its monitors", Part(DepartureNoticedLate), "checked within one interval", 2),
-    ("a vanished agent counts a minute too long", Part(DepartureNoticedLate), "vanished agent", 2),
-    ("a replacement's results are dropped", Part(ReplacementIgnored), "regains its quorum", 2),
+    ("a departed agent's Up vote still counts", Part(DepartureNoticedLate), "holds after a rollout", 7),
+    ("a departed agent keeps its monitors", Part(DepartureNoticedLate), "checked within one interval", 12),
+    ("a vanished agent counts a minute too long", Part(DepartureNoticedLate), "vanished agent", 1157),
+    ("a replacement's results are dropped", Part(ReplacementIgnored), "regains its quorum", 42),
 ];

@@ -43,6 +43,25 @@ fn a_first_check_does_not_delay_or_replace_the_next_slot() {
 }
 
 #[test]
+fn a_new_phase_does_not_postpone_the_next_check() {
+    let replica = |replica| Assignment {
+        place: Place::new(0, 1, replica, 2).unwrap(),
+        ..assignment(1, secs(30))
+    };
+    for moved_after in 31..61 {
+        let mut world = World::new(Limits::default());
+        world.on(Input::Assign(vec![replica(1)]));
+        world.pass(secs(moved_after));
+        world.on(Input::Assign(vec![replica(0)]));
+        world.pass(secs(90));
+        for pair in world.starts_of(1).windows(2) {
+            let gap = pair[1].at.saturating_sub(pair[0].at);
+            assert!(gap <= secs(30) + START_STEP, "{pair:?}");
+        }
+    }
+}
+
+#[test]
 fn many_new_monitors_are_spread_over_at_most_one_interval() {
     let mut world = World::new(Limits::default());
     let begin = world.now.monotonic;

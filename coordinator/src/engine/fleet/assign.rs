@@ -290,7 +290,9 @@ impl Assignments {
             let Some(pool) = by_region.get(region) else {
                 continue;
             };
-            let chosen = pool.choose(monitor.id, |agent| !needs_more || is_able(agent));
+            let mut chosen = pool.choose(monitor.id, |agent| !needs_more || is_able(agent));
+            // The first replica has the region's slot, on which the detection time depends.
+            chosen.sort_by_key(|&agent| !pool.is_active(agent));
             let replicas = u16::try_from(chosen.len()).unwrap_or(u16::MAX);
             for (replica, agent) in (0..).zip(chosen) {
                 let assignment = Assignment::of(
