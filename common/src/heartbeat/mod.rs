@@ -29,6 +29,7 @@ mod fields;
 mod group;
 mod interface;
 mod marks;
+mod output;
 mod ping;
 mod report;
 mod schedule;
@@ -50,6 +51,7 @@ pub use interface::{
     Unobserved, View,
 };
 pub use marks::{Mark, marks};
+pub use output::{output_excerpt, stored_output};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, RID_MAX, Signal, failure_message, is_rid};
 pub use report::{Report, Unclear, is_pasted};
 pub use schedule::{Cron, Expected, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
@@ -66,7 +68,7 @@ pub const CRON_GRACE_DEFAULT: Duration = Duration::from_secs(600);
 pub const PINGS_KEPT: usize = 100;
 /// Of its last pings so many keep their bodies.
 pub const BODIES_KEPT: usize = 10;
-/// Longest body that is kept, in bytes; of a longer one the beginning is.
+/// The most that is stored of a body, in bytes. See [`stored_output`].
 pub const BODY_KEPT_MAX: usize = 10_000;
 /// All kept bodies together, in bytes; the oldest go first.
 pub const BODIES_TOTAL_MAX: u64 = 1 << 30;

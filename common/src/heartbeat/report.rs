@@ -85,6 +85,8 @@ const PARAMETERS: [(&str, Says, bool); 14] = [
     ("m", Says::Message, false),
 ];
 
+/// How many bytes at each end of an incomplete JSON object are searched for parameters.
+const JSON_END_MAX: usize = 2_000;
 /// An object in which Honeybadger's clients put their parameters.
 const WRAPPED: &str = "check_in";
 /// What the ping URLs of Uptime Kuma say by default: nothing that `status` does not.
@@ -192,23 +194,23 @@ impl Report {
     /// Reads a body of this content type; empty where it is a log.
     #[must_use]
     pub fn of_body(content_type: &str, body: &[u8]) -> Self {
-        let Ok(text) = std::str::from_utf8(body) else {
-            return Self::default();
-        };
+        // A log in another encoding, or one that was cut, must not hide the status next to it.
+        let text = String::from_utf8_lossy(body);
         let text = text.trim_start_matches('\u{feff}').trim();
         let content_type = content_type.trim().to_ascii_lowercase();
         let mut report = Self::default();
         // `curl -d` calls everything a form, and browsers call every text plain.
         let is_called_json = content_type.contains("json");
         if text.starts_with('{') || is_called_json {
-            // Of a long body only the beginning may be here.
-            let is_whole = body.len() < BODY_KEPT_MAX;
-            if !report.take_json(text)
-                && is_whole
-                && is_broken_json(text)
-                && (names_a_state(text, ':') || is_called_json && names_a_state(text, '='))
-            {
-                report.note(Unclear(Cause::Json));
+            if !report.take_json(text) {
+                // The middle of a long body may be missing.
+                if body.len() >= BODY_KEPT_MAX {
+                    report.take_json_ends(text);
+                } else if is_broken_json(text)
+                    && (names_a_state(text, ':') || is_called_json && names_a_state(text, '='))
+                {
+                    report.note(Unclear(Cause::Json));
+                }
             }
         } else if content_type.starts_with("application/x-www-form-urlencoded") && is_form(text) {
             for (name, value) in form_urlencoded::parse(text.as_bytes()) {
@@ -241,6 +243,26 @@ impl Report {
             }
         }
         true
+    }
+
+    /// Reads the first and the last members of a JSON object whose middle is missing.
+    fn take_json_ends(&mut self, text: &str) {
+        let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+        if values.next().is_some_and(|first| first.is_ok()) {
+            // A log with one JSON value per line.
+            return;
+        }
+        // A part that is a valid object once its brace is restored was split at the top level.
+        let commas = text.match_indices(',').map(|(at, _)| at);
+        let first: Vec<_> = commas.take_while(|at| *at < JSON_END_MAX).collect();
+        let mut heads = first.iter().rev().map(|at| format!("{}}}", &text[..*at]));
+        heads.any(|head| self.take_json(&head));
+        let commas = text.rmatch_indices(',').map(|(at, _)| at);
+        let last: Vec<_> = commas
+            .take_while(|at| text.len() - at < JSON_END_MAX)
+            .collect();
+        let mut tails = last.iter().rev().map(|at| format!("{{{}", &text[at + 1..]));
+        tails.any(|tail| self.take_json(&tail));
     }
 
     /// Takes one parameter.

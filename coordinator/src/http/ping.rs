@@ -26,8 +26,8 @@ use http_body_util::Full;
 use hyper::body::Body;
 use tokio::time::timeout;
 use vigilmon_common::heartbeat::{
-    AGENT_MAX, BODY_KEPT_MAX, HeartbeatDraft, Method, Report, Signal, Unclear, failure_message,
-    is_slug,
+    AGENT_MAX, HeartbeatDraft, Method, Report, Signal, Unclear, failure_message, is_slug,
+    output_excerpt, stored_output,
 };
 
 use crate::engine::{
@@ -259,10 +259,15 @@ impl Pings {
     ) -> Result<Counted, No> {
         let content_type = headers.get(CONTENT_TYPE);
         let content_type = content_type.and_then(|value| value.to_str().ok());
-        let of_body = Report::of_body(content_type.unwrap_or_default(), &read.start);
+        let of_body = Report::of_body(content_type.unwrap_or_default(), &read.held);
         let message = begun.report.message.as_ref().or(of_body.message.as_ref());
         let message = message.and_then(|text| failure_message(text));
         let (signal, rid, unclear) = decide(begun.signal, &begun.report, of_body);
+        let excerpt = || output_excerpt(&read.held);
+        let message = signal
+            .is_failure()
+            .then(|| message.or_else(excerpt))
+            .flatten();
         let (body, body_size) = kept(begun.report.message, &read);
         let request = PingRequest {
             signal,
@@ -272,7 +277,7 @@ impl Pings {
             agent: agent(headers),
             body: Some(body).filter(|kept| !kept.is_empty()),
             body_size,
-            message: message.filter(|_| signal.is_failure()),
+            message,
         };
         let stored = self.0.engine.ping(begun.ping, request);
         match timeout(STORED_WITHIN, stored).await {
@@ -315,14 +320,18 @@ fn decide(
 /// What is kept of a body, and its size, with the message of the query as its first line.
 fn kept(message: Option<String>, read: &body::Read) -> (Bytes, u64) {
     let mut body = message.unwrap_or_default().into_bytes();
-    if !body.is_empty() && !read.start.is_empty() {
+    if !body.is_empty() && !read.held.is_empty() {
         body.push(b'\n');
     }
-    let size = u64::try_from(body.len()).unwrap_or(u64::MAX);
-    body.truncate(BODY_KEPT_MAX);
-    let room = BODY_KEPT_MAX - body.len();
-    body.extend_from_slice(&read.start[..read.start.len().min(room)]);
-    (body.into(), size.saturating_add(read.size))
+    let prefix = u64::try_from(body.len()).unwrap_or(u64::MAX);
+    let size = prefix.saturating_add(read.size);
+    body.extend_from_slice(&read.held);
+    if read.size > body::BODY_READ_MAX {
+        body.extend_from_slice(
+            b"\n[... the rest of the body exceeded 16 MiB and was not read ...]\n",
+        );
+    }
+    (stored_output(&body, size).into(), size)
 }
 
 fn malformed(text: &'static str) -> No {

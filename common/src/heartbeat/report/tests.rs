@@ -162,11 +162,8 @@ fn json_that_was_put_together_badly_is_named() {
         r#"{{"status": "fail", "log": "{}"#,
         "x".repeat(BODY_KEPT_MAX)
     );
-    assert_eq!(
-        said("application/json", &long),
-        [""; 0],
-        "its end is not known"
-    );
+    let cut = Report::of_body("application/json", long.as_bytes());
+    assert_eq!((cut.signal, cut.unclear), (Some(Signal::Fail), Vec::new()));
 }
 
 #[test]
@@ -258,7 +255,35 @@ fn a_body_that_is_a_log_stays_one() {
         let report = Report::of_body(content_type, body.as_bytes());
         assert_eq!(report, Report::default(), "{body}");
     }
-    assert_eq!(Report::of_body(FORM, b"status=\xff"), Report::default());
+    assert_eq!(Report::of_body(FORM, b"status=\xff").signal, None);
+}
+
+#[test]
+fn a_status_is_found_next_to_a_log_that_is_cut_or_not_utf_8() {
+    let signal = |body: &[u8]| Report::of_body("", body).signal;
+    assert_eq!(
+        signal(b"{\"log\": \"gr\xfcn\", \"status\": \"failed\"}"),
+        Some(Signal::Fail)
+    );
+    let rows = r#"{"status": "failed", "n": 1}, "#.repeat(1_000);
+    let cut = |before: &str, after: &str| {
+        format!(r#"{{{before}"rows": [{rows}{{"sta{rows}{{}}]{after}}}"#).into_bytes()
+    };
+    assert_eq!(
+        signal(&cut(r#""job": 1, "exit_code": 3, "#, "")),
+        Some(Signal::Exit(3))
+    );
+    assert_eq!(
+        signal(&cut("", r#", "exit_code": 4, "job": 1"#)),
+        Some(Signal::Exit(4))
+    );
+    assert_eq!(
+        signal(&cut("", "")),
+        None,
+        "nested members are not parameters"
+    );
+    let lines = "{\"status\": \"failed\", \"n\": 1}\n".repeat(1_000);
+    assert_eq!(signal(lines.as_bytes()), None);
 }
 
 #[test]

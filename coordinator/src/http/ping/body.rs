@@ -1,8 +1,9 @@
-//! What comes with a ping: its beginning is kept, the rest is read and let go.
+//! Ping bodies: the beginning and the end are held in memory, and the middle is discarded.
 //!
 //! A ping counts whatever its body is, and whatever becomes of it: too long, too slow, cut off by a
 //! client that went away. So nothing here fails; what was read is what there is.
 
+use std::collections::VecDeque;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use futures_util::future::{Either, select};
 use http_body_util::BodyExt;
 use hyper::body::Body;
 use tokio::time::sleep;
+use vigilmon_common::heartbeat::BODY_KEPT_MAX;
 
 /// How long a body may take from the head of its request: so long a deadline may wait for a ping.
 pub(super) const BODY_WITHIN: Duration = Duration::from_secs(5);
@@ -18,15 +20,15 @@ pub(super) const BODY_WITHIN: Duration = Duration::from_secs(5);
 /// the connection ends.
 pub(super) const BODY_READ_MAX: u64 = 16 << 20;
 
-/// So much of a body is held in memory, in bytes: more than is stored, so that a report with a log
-/// in it is still read whole.
+/// How much of a body's beginning is held, in bytes. This is more than is stored, so that most
+/// reports that contain a log can be parsed completely.
 pub(super) const REPORT_MAX: usize = 64 << 10;
 
 /// What came of a body.
 #[derive(Debug, Default, Eq, PartialEq)]
 pub(super) struct Read {
-    /// Its beginning, up to [`REPORT_MAX`].
-    pub(super) start: Bytes,
+    /// The first [`REPORT_MAX`] bytes, followed by the last [`BODY_KEPT_MAX`] bytes of the rest.
+    pub(super) held: Bytes,
     /// How much of it was read.
     pub(super) size: u64,
     /// Whether that was all of it.
@@ -39,14 +41,17 @@ pub(super) async fn read<B>(body: B, ended: impl Future<Output = ()>) -> Read
 where
     B: Body<Data = Bytes> + Unpin,
 {
-    let mut start = Vec::new();
+    let (mut start, mut end) = (Vec::new(), VecDeque::<u8>::new());
     let keep = |data: &[u8]| {
-        let room = REPORT_MAX - start.len();
-        start.extend_from_slice(&data[..data.len().min(room)]);
+        let (first, rest) = data.split_at(data.len().min(REPORT_MAX - start.len()));
+        start.extend_from_slice(first);
+        end.extend(&rest[rest.len().saturating_sub(BODY_KEPT_MAX)..]);
+        end.drain(..end.len().saturating_sub(BODY_KEPT_MAX));
     };
     let (size, whole) = parts(body, ended, keep).await;
+    start.extend(end);
     Read {
-        start: start.into(),
+        held: start.into(),
         size,
         whole,
     }
@@ -115,17 +120,22 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_beginning_is_kept_and_all_of_it_counted() {
+    async fn both_ends_are_held_and_every_byte_is_counted() {
         let empty = http_body_util::Empty::<Bytes>::new();
         let nothing = read(empty, pending()).await;
         assert_eq!((nothing.size, nothing.whole), (0, true));
-        let parts = stream::iter([frame(vec![1; REPORT_MAX - 1]), frame(vec![2; 5_000])]);
+        let parts = stream::iter([
+            frame(vec![1; REPORT_MAX - 1]),
+            frame(vec![2; 25_000]),
+            frame(vec![3; 2]),
+        ]);
         let long = read(StreamBody::new(parts), pending()).await;
         assert_eq!(
-            (long.start.len(), long.size, long.whole),
-            (REPORT_MAX, 70_535, true)
+            (long.held.len(), long.size, long.whole),
+            (REPORT_MAX + BODY_KEPT_MAX, 90_537, true)
         );
-        assert_eq!(long.start[REPORT_MAX - 2..], [1, 2]);
+        assert_eq!(long.held[REPORT_MAX - 2..REPORT_MAX], [1, 2]);
+        assert!(long.held.ends_with(&[2, 3, 3]));
     }
 
     #[tokio::test]
@@ -152,7 +162,7 @@ mod tests {
         let cut = read(cut, pending()).await;
         for read in [late.expect("in time"), ended.expect("at once"), cut] {
             assert_eq!(
-                (&*read.start, read.size, read.whole),
+                (&*read.held, read.size, read.whole),
                 (&b"half"[..], 4, false)
             );
         }

@@ -8,7 +8,7 @@ use http::request::Parts;
 use super::body;
 use crate::http::Client;
 
-/// How long the body of a forwarded ping was; only its beginning travels.
+/// The original size of a forwarded ping's body. Only its beginning and its end are forwarded.
 #[derive(Clone, Copy)]
 pub(crate) struct PingBodySize(pub(crate) u64);
 
@@ -26,7 +26,7 @@ impl BufferedPing {
         head.extensions.insert(PingBodySize(read.size));
         Self {
             head,
-            body: read.start,
+            body: read.held,
         }
     }
 

@@ -16,7 +16,7 @@ use super::super::phases::{Bars, Drawn, share, utc};
 use super::super::{Pages, no, refused};
 use crate::web_sessions::SignedIn;
 
-/// So much of a body stands in the page, in characters; all of it is a link away.
+/// How many characters from the end of a body the page shows. A link leads to the whole body.
 const EXCERPT: usize = 2000;
 /// Bytes of a body that are no text, shown in hexadecimal.
 const HEX: usize = 64;
@@ -90,7 +90,7 @@ fn size(ping: &Ping, body: Option<&Bytes>) -> String {
             let kept = u64::try_from(body.len()).unwrap_or(u64::MAX);
             let kind = if is_text(body) { "" } else { "binary, " };
             match kept < size {
-                true => format!("{kind}{}, first {kept} stored", bytes(size)),
+                true => format!("{kind}{}, {kept} stored", bytes(size)),
                 false => format!("{kind}{}", bytes(size)),
             }
         }
@@ -113,7 +113,7 @@ fn is_text(body: &[u8]) -> bool {
     text(body).is_some()
 }
 
-/// The beginning of a text with its control characters made visible, or of bytes in hexadecimal.
+/// The end of a text with its control characters made visible, or the first bytes in hexadecimal.
 fn shown(body: &[u8]) -> Shown {
     let Some(text) = text(body) else {
         let bytes = body.iter().take(HEX).map(|byte| format!("{byte:02x}"));
@@ -123,10 +123,15 @@ fn shown(body: &[u8]) -> Shown {
         };
     };
     let text = text.trim_end().replace("\r\n", "\n");
-    let cut = text.chars().take(EXCERPT).map(visible).collect();
+    let more = text.chars().count() > EXCERPT;
+    let skipped = text
+        .chars()
+        .count()
+        .saturating_sub(EXCERPT - usize::from(more));
+    let end = text.chars().skip(skipped).map(visible);
     Shown {
-        text: cut,
-        more: text.chars().count() > EXCERPT,
+        text: more.then_some('…').into_iter().chain(end).collect(),
+        more,
     }
 }
 
@@ -227,7 +232,8 @@ mod tests {
         let colours = shown("\u{1b}[32mok\u{1b}[0m\r\n3 rows\tdone\n".as_bytes());
         assert_eq!(colours.text, "␛[32mok␛[0m\n3 rows\tdone");
         assert!(!colours.more);
-        let long = shown("é".repeat(EXCERPT + 1).as_bytes());
+        let long = shown(format!("{}!", "é".repeat(EXCERPT)).as_bytes());
+        assert!(long.text.starts_with("…é") && long.text.ends_with("é!"));
         assert!(long.more && long.text.chars().count() == EXCERPT);
         // The end was cut off within a character.
         assert_eq!(shown(&"né".as_bytes()[..2]).text, "n");

@@ -166,3 +166,66 @@ async fn a_message_in_the_query_stands_before_the_body() {
     assert_eq!(ping.body_size, 18);
     scene.stop().await;
 }
+
+#[tokio::test]
+async fn the_end_of_a_long_log_is_stored_and_quoted_in_the_failure() {
+    let scene = Scene::start().await;
+    let made = scene.heartbeat("nightly").await;
+    for (number, lines) in [(1, 1_500), (2, 100_000)] {
+        let log = format!(
+            "begin\n{}ERROR: no space\n",
+            "copied a file\n".repeat(lines)
+        );
+        let request = format!(
+            "POST /ping/{}/1 HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{log}",
+            made.token,
+            log.len()
+        );
+        assert_eq!(scene.send(request.as_bytes()).await.status, 200);
+        let stored = scene
+            .engine
+            .ping_body(made.id, number)
+            .await
+            .unwrap()
+            .unwrap();
+        let stored = std::str::from_utf8(&stored).unwrap();
+        assert!(stored.starts_with("begin\n") && stored.ends_with("ERROR: no space\n"));
+        assert!(stored.len() <= BODY_KEPT_MAX && stored.contains(" bytes omitted ...]"));
+    }
+    let reason = scene.engine.incidents(true)[0].reason.text.clone();
+    assert!(reason.starts_with("exit code 1: … copied"), "{reason}");
+    assert!(reason.ends_with("ERROR: no space"), "{reason}");
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_failure_after_a_very_long_log_in_the_same_body_is_a_failure() {
+    let scene = Scene::start().await;
+    let made = scene.heartbeat("nightly").await;
+    let cases = [
+        (
+            "json",
+            format!(
+                r#"{{"log": "{}", "status": "failed"}}"#,
+                r"é\u00e9\n".repeat(50_000)
+            ),
+        ),
+        (
+            "x-www-form-urlencoded",
+            format!("log={}&status=failed", "a%20".repeat(50_000)),
+        ),
+    ];
+    for (subtype, body) in &cases {
+        let length = body.len();
+        let headers =
+            format!("content-type: application/{subtype}\r\ncontent-length: {length}\r\n");
+        assert_eq!(
+            scene.post(&made, &headers, body.as_bytes()).await.status,
+            200
+        );
+    }
+    let pings = scene.pings(made.id).await;
+    let signals: Vec<_> = pings.iter().map(|ping| ping.signal).collect();
+    assert_eq!(signals, [Signal::Fail; 2]);
+    scene.stop().await;
+}

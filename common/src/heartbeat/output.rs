@@ -1,0 +1,182 @@
+//! Job output: the part of a ping's body that is stored, and the part that notifications quote.
+
+use super::{BODY_KEPT_MAX, MESSAGE_MAX, failure_message};
+
+/// How much of the beginning of an oversized body is stored, in bytes. The rest of the limit is used
+/// for its end, where errors usually are.
+const HEAD_KEPT: usize = 2_000;
+/// Separates the lines of an excerpt.
+const LINE_BREAK: &str = " | ";
+/// In a URL, a secret follows each of these.
+const PING_PATHS: [&str; 5] = [
+    "/ping/",
+    "/p/",
+    "/api/push/",
+    "/api/heartbeat/",
+    "/api/heartbeats/",
+];
+
+/// The bytes to store for a body of `size` bytes: all of them, or its beginning, a line that marks
+/// the omission, and its end. `held` is the body, or at least [`BODY_KEPT_MAX`] bytes from each end.
+#[must_use]
+pub fn stored_output(held: &[u8], size: u64) -> Vec<u8> {
+    if held.len() <= BODY_KEPT_MAX {
+        return held.to_vec();
+    }
+    let marker = |kept: usize| {
+        let omitted = size.saturating_sub(u64::try_from(kept).unwrap_or(u64::MAX));
+        format!("\n[... {omitted} bytes omitted ...]\n")
+    };
+    let head = &held[..next_character(held, HEAD_KEPT)];
+    // The marker's length depends on the number in it, so the tail shrinks until everything fits.
+    let mut tail = &held[held.len() - (BODY_KEPT_MAX - head.len())..];
+    loop {
+        let kept = head.len() + tail.len();
+        let marker = marker(kept);
+        if kept + marker.len() <= BODY_KEPT_MAX {
+            return [head, marker.as_bytes(), tail].concat();
+        }
+        tail = &tail[next_character(tail, 1)..];
+    }
+}
+
+/// The first position from `at` that is not inside a UTF-8 character.
+fn next_character(bytes: &[u8], at: usize) -> usize {
+    let is_continuation = |byte: &&u8| (0x80..0xc0).contains(*byte);
+    at + bytes[at..]
+        .iter()
+        .take(3)
+        .take_while(is_continuation)
+        .count()
+}
+
+/// The last lines of a job's output as a failure message. `None` for empty or binary output.
+#[must_use]
+pub fn output_excerpt(output: &[u8]) -> Option<Box<str>> {
+    let end = &output[output.len().saturating_sub(BODY_KEPT_MAX)..];
+    if end.contains(&0) {
+        return None;
+    }
+    let text = String::from_utf8_lossy(end);
+    // `curl -F` wraps the log in boundaries and part headers.
+    let first = output
+        .split(|byte| *byte == b'\r')
+        .next()
+        .unwrap_or_default();
+    let is_multipart = output[first.len()..].starts_with(b"\r\nContent-Disposition:");
+    let framing = [first, b"Content-Disposition:", b"Content-Type:"];
+    let is_framing = |line: &str| {
+        is_multipart
+            && framing
+                .iter()
+                .any(|start| line.as_bytes().starts_with(start))
+    };
+    let mut lines = text
+        .rsplit(['\n', '\r'])
+        .filter(|line| !is_framing(line))
+        .filter_map(|line| {
+            let line = without_ping_urls(&without_colors(line));
+            let line = line.trim();
+            match line.char_indices().nth_back(MESSAGE_MAX - 1) {
+                Some((at, first)) if at > 0 => {
+                    failure_message(&format!("…{}", &line[at + first.len_utf8()..]))
+                }
+                _ => failure_message(line),
+            }
+        });
+    let mut excerpt = String::from(lines.next()?);
+    for line in lines {
+        let longer = format!("{line}{LINE_BREAK}{excerpt}");
+        // Two characters are reserved for the ellipsis.
+        if longer.chars().count() > MESSAGE_MAX - 2 {
+            if !excerpt.starts_with('…') && excerpt.chars().count() <= MESSAGE_MAX - 2 {
+                excerpt.insert_str(0, "… ");
+            }
+            break;
+        }
+        excerpt = longer;
+    }
+    Some(excerpt.into())
+}
+
+/// Removes ANSI control sequences, such as `ESC[31m`.
+fn without_colors(line: &str) -> String {
+    let mut parts = line.split("\u{1b}[");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.map(|part| {
+        let end = part.find(|c| ('@'..='~').contains(&c));
+        end.map_or("", |end| &part[end + 1..])
+    });
+    std::iter::once(first).chain(rest).collect()
+}
+
+/// Redacts ping URLs, which `set -x` and `curl -v` write to a log.
+fn without_ping_urls(line: &str) -> String {
+    let redacted = |word: &str| {
+        let secret = PING_PATHS
+            .iter()
+            .find_map(|path| Some(word.find(path)? + path.len()));
+        secret.map_or_else(|| word.to_owned(), |at| format!("{}…", &word[..at]))
+    };
+    line.split(' ').map(redacted).collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn oversized_output_keeps_both_ends_and_counts_the_rest() {
+        for filler in ["x", "é", "語", "🙂"] {
+            for size in (9_980..10_120).chain([19_970, 109_970, 3_000_000]) {
+                let body = format!("first\n{}\nERROR", filler.repeat(size / filler.len()));
+                let stored = stored_output(body.as_bytes(), body.len() as u64);
+                assert!(stored.len() <= BODY_KEPT_MAX, "{size}");
+                let stored = String::from_utf8(stored).expect("no character is split");
+                if body.len() <= BODY_KEPT_MAX {
+                    assert_eq!(stored, body);
+                    continue;
+                }
+                let (head, rest) = stored.split_once("\n[... ").unwrap();
+                let (omitted, tail) = rest.split_once(" bytes omitted ...]\n").unwrap();
+                assert!(body.starts_with(head) && body.ends_with(tail) && tail.len() > 7_900);
+                let omitted: usize = omitted.parse().unwrap();
+                assert_eq!(head.len() + omitted + tail.len(), body.len());
+            }
+        }
+    }
+
+    #[test]
+    fn an_excerpt_is_the_last_lines_as_plain_text() {
+        let excerpt = |output: &str| output_excerpt(output.as_bytes()).map(String::from);
+        assert_eq!(excerpt("disk full\n\n").unwrap(), "disk full");
+        assert_eq!(
+            excerpt("10%\r\n\u{1b}[1;31mERROR\u{1b}[0m: no space\r\n").unwrap(),
+            "10% | ERROR: no space"
+        );
+        let log = format!("{}no space\n", "copied a file\n".repeat(5_000));
+        let long = excerpt(&log).unwrap();
+        assert!(
+            long.starts_with("… copied") && long.ends_with("file | no space"),
+            "{long}"
+        );
+        assert!(long.chars().count() <= MESSAGE_MAX);
+        assert_eq!(
+            excerpt("+ curl https://example.org/ping/s3cret/start -m 10").unwrap(),
+            "+ curl https://example.org/ping/… -m 10"
+        );
+        for path in ["api/heartbeat", "api/heartbeats", "api/push", "ping/s", "p"] {
+            let shown = excerpt(&format!("GET /{path}/s3cret/backup")).unwrap();
+            assert!(!shown.contains("s3cret"), "{shown}");
+        }
+        let line = excerpt(&format!("first\n{}no space", "é".repeat(300))).unwrap();
+        assert!(
+            line.starts_with("…é") && line.ends_with("éno space"),
+            "{line}"
+        );
+        assert_eq!(line.chars().count(), MESSAGE_MAX);
+        let form = "--b\r\nContent-Disposition: form-data; name=\"log\"\r\nContent-Type: text/plain\r\n\r\nno space\r\n--b--\r\n";
+        assert_eq!(excerpt(form).unwrap(), "no space");
+        assert_eq!((excerpt(" \n"), excerpt("PK\0\0")), (None, None));
+    }
+}
