@@ -17,8 +17,9 @@
 
 use std::collections::HashMap;
 
+use super::early_ends::{EarlyEnds, is_late_start};
 use super::state::second;
-use super::{HeartbeatState, Ping, RUNS_MAX, Signal};
+use super::{HeartbeatState, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX};
 use crate::id::MonitorId;
 use crate::time::Time;
 
@@ -124,6 +125,9 @@ struct Runs {
     /// Their ids, and when they began; oldest first.
     open: Vec<(Option<Box<str>>, Time)>,
     newest: Time,
+    early_ends: Option<Box<EarlyEnds>>,
+    /// The most that can be open.
+    max: usize,
 }
 
 impl Runs {
@@ -131,6 +135,11 @@ impl Runs {
         let mut runs = Self {
             open: state.running().collect(),
             newest: state.newest(),
+            early_ends: state.early_ends(),
+            max: match state.heartbeat().spec.max_run {
+                Some(_) => TIMED_RUNS_MAX + 1,
+                None => RUNS_MAX,
+            },
         };
         let id = state.heartbeat().id;
         for ping in group.filter(|ping| ping.heartbeat == id && !ping.shared) {
@@ -151,18 +160,19 @@ impl Runs {
 
     /// Takes note of a ping that is stored by itself.
     fn go_on(&mut self, ping: &Ping) {
-        if ping.signal == Signal::Log {
+        let known = self.open.iter().position(|(rid, _)| *rid == ping.rid);
+        if ping.signal == Signal::Log || is_late_start(&mut self.early_ends, ping, known.is_some())
+        {
             return;
         }
         let is_news = ping.at >= self.newest;
         self.newest = self.newest.max(ping.at);
-        let known = self.open.iter().position(|(rid, _)| *rid == ping.rid);
         if ping.signal != Signal::Start {
             if let Some(at) = known.filter(|&at| self.open[at].1 <= ping.at) {
                 self.open.remove(at);
             }
         } else if is_news {
-            let given_up = known.or_else(|| (self.open.len() >= RUNS_MAX).then_some(0));
+            let given_up = known.or_else(|| (self.open.len() >= self.max).then_some(0));
             if let Some(at) = given_up {
                 self.open.remove(at);
             }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Heartbeat, HeartbeatStatus, Ping, Schedule, Signal};
+use super::{EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule, Signal};
 use crate::id::IncidentId;
 use crate::incident::{ActionKind, Incident, IncidentLog};
 use crate::time::Time;
@@ -103,6 +103,8 @@ pub struct Durable {
     pub unobserved: Option<Unobserved>,
     /// Runs that began and have not ended, oldest first.
     pub runs: Vec<OpenRun>,
+    /// Ends that arrived without a start. Boxed, because most heartbeats have none.
+    pub early_ends: Option<Box<EarlyEnds>>,
     /// How long the last finished run took.
     pub last_run: Option<Duration>,
     /// Runs that began and never ended.

@@ -25,6 +25,7 @@ mod availability;
 mod bodies;
 mod deadlines;
 mod draft;
+mod early_ends;
 mod fields;
 mod group;
 mod interface;
@@ -44,6 +45,7 @@ pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
 pub use draft::HeartbeatDraft;
+pub use early_ends::{EarlyEnd, EarlyEnds};
 pub use fields::fields;
 pub use group::PingGroup;
 pub use interface::{
@@ -75,8 +77,13 @@ pub const BODIES_TOTAL_MAX: u64 = 1 << 30;
 /// Pings of one heartbeat that are stored one by one in a second; further ones of that second
 /// share rows, as [`PingGroup`] says.
 pub const STORED_A_SECOND: u32 = 100;
-/// Runs of a heartbeat that may be open at once; the oldest is given up as never finished.
+/// Runs in progress above which the oldest is abandoned, unless it can still cause an alert.
 pub const RUNS_MAX: usize = 10;
+/// Runs in progress that are tracked individually for a heartbeat with a maximum run time.
+pub const TIMED_RUNS_MAX: usize = 1000;
+/// The ID of the run that stands for those above [`TIMED_RUNS_MAX`]. No ping can end it, because
+/// it is not a valid run ID.
+const UNTRACKED: &str = "(untracked)";
 /// A downtime of our own up to this long moves deadlines; a longer one may excuse a miss.
 pub const DOWNTIME_SHORT_MAX: Duration = Duration::from_secs(30);
 /// Short downtimes together move a deadline by this at most, or by half of what its ping has time

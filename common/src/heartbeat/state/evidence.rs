@@ -7,7 +7,7 @@ use super::format::{at, failure, span};
 use super::incident::Cause;
 use crate::duration;
 use crate::heartbeat::interface::HeartbeatFacts;
-use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal};
+use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal, TIMED_RUNS_MAX, UNTRACKED};
 use crate::incident::{Evidence, TransitionKind};
 use crate::time::Time;
 
@@ -186,6 +186,12 @@ impl HeartbeatState {
 
     /// That a run takes too long, as a reason says it.
     pub(super) fn overrun(&self, rid: Option<&str>) -> String {
+        if rid == Some(UNTRACKED) {
+            return format!(
+                "more than {TIMED_RUNS_MAX} runs were in progress, so the run time of some is unknown; \
+                 split the job across several heartbeats"
+            );
+        }
         let max_run = self.heartbeat.spec.max_run.unwrap_or_default();
         let run = rid.map_or_else(|| "a run".to_owned(), |rid| format!("run {rid}"));
         format!("{run} did not finish within {}", duration::format(max_run))

@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use super::interface::{Durable, Effect, Input, KeptBody, StatusSummary, Unobserved};
-use super::{BODIES_KEPT, Heartbeat, HeartbeatStatus, Ping, Schedule};
+use super::{BODIES_KEPT, EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule};
 use crate::id::Epoch;
 use crate::incident::{Incident, Refusal};
 use crate::time::Time;
@@ -201,6 +201,10 @@ impl HeartbeatState {
     pub(super) fn running(&self) -> impl Iterator<Item = (Option<Box<str>>, Time)> {
         let runs = self.durable.runs.iter();
         runs.map(|run| (run.rid.clone(), run.started))
+    }
+
+    pub(super) fn early_ends(&self) -> Option<Box<EarlyEnds>> {
+        self.durable.early_ends.clone()
     }
 
     /// When the newest sign of life came.

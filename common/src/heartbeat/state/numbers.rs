@@ -42,7 +42,8 @@ struct Shared {
 /// The rows of the present second.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Numbers {
-    second: i64,
+    /// Seconds since the Unix epoch.
+    second: u32,
     stored: u32,
     shared: Option<Box<[Shared; KINDS]>>,
 }
@@ -51,7 +52,7 @@ impl HeartbeatState {
     /// Gives a ping that is about to be stored a row of its own; `false` where its second has none
     /// left.
     pub(in crate::heartbeat) fn number(&mut self, ping: &mut Ping) -> bool {
-        let second = second(ping.at);
+        let second = u32::try_from(second(ping.at)).unwrap_or_default();
         if second > self.numbers.second {
             self.numbers = Numbers {
                 second,

@@ -8,6 +8,7 @@
 
 use super::HeartbeatState;
 use super::incident::Cause;
+use crate::heartbeat::early_ends::is_late_start;
 use crate::heartbeat::interface::{Effect, LastPing};
 use crate::heartbeat::{HeartbeatStatus, Ping, Signal};
 use crate::time::Time;
@@ -24,7 +25,9 @@ impl HeartbeatState {
             // Where the ping is replayed, it has not been noted yet.
             drop(self.body_drops(ping));
         }
-        if ping.signal == Signal::Log {
+        let is_open = self.durable.runs.iter().any(|run| run.rid == ping.rid);
+        if ping.signal == Signal::Log || is_late_start(&mut self.durable.early_ends, ping, is_open)
+        {
             return;
         }
         let is_news = ping.at >= self.newest;

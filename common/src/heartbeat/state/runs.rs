@@ -3,7 +3,7 @@
 //! | given up                                                | when                            |
 //! |---------------------------------------------------------|---------------------------------|
 //! | the run that is open under the same run id              | another one begins              |
-//! | the oldest                                              | more would be open than may be  |
+//! | the oldest, unless it can still exceed its limit        | more than `RUNS_MAX` are open   |
 //! | one that is over its limit, or without a limit outdated | one that began later ended well |
 //! | one without a limit that the open incident speaks for   | such an end closes the incident |
 //!
@@ -14,7 +14,7 @@
 
 use super::HeartbeatState;
 use crate::heartbeat::interface::OpenRun;
-use crate::heartbeat::{PINGS_KEPT, Ping, RUNS_MAX, Signal};
+use crate::heartbeat::{PINGS_KEPT, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX, UNTRACKED};
 use crate::outcome::ReasonCode;
 use crate::time::Time;
 
@@ -41,12 +41,20 @@ impl HeartbeatState {
             // Its end may have been put before it.
             return 0;
         }
-        let given_up = known.or_else(|| (durable.runs.len() >= RUNS_MAX).then_some(0));
-        if let Some(at) = given_up {
+        if let Some(at) = known.or_else(|| self.evictable(ping.at)) {
             self.give_up(at, ping);
         }
+        let mut rid = ping.rid.clone();
+        let runs = &self.durable.runs;
+        if runs.len() >= TIMED_RUNS_MAX {
+            // Dropping the run could hide an overrun. The placeholder overruns in its place.
+            rid = Some(UNTRACKED.into());
+            if runs.iter().any(|run| run.rid == rid) {
+                return 0;
+            }
+        }
         self.durable.runs.push(OpenRun {
-            rid: ping.rid.clone(),
+            rid,
             n: ping.n,
             started: ping.at,
             spared: std::time::Duration::ZERO,
@@ -55,6 +63,18 @@ impl HeartbeatState {
             told: false,
         });
         0
+    }
+
+    /// The run to abandon before another is added: the oldest, if there are too many and it cannot
+    /// cause an alert.
+    fn evictable(&self, now: Time) -> Option<usize> {
+        let durable = &self.durable;
+        let oldest = durable.runs.first()?;
+        let is_reported = oldest.overrun
+            || durable.incidents.open.is_some() && self.is_over_its_limit(oldest, now);
+        let can_alert =
+            self.heartbeat.spec.max_run.is_some() && !self.heartbeat.paused && !is_reported;
+        (durable.runs.len() >= RUNS_MAX && !can_alert).then_some(0)
     }
 
     /// Gives up runs for which nobody waits any more, now that one which began after the first

@@ -282,8 +282,9 @@ proptest! {
                 ping.rid = rid.map(Into::into);
                 whole.state.number_anyway(&mut ping);
                 let is_it = |row: &&Ping| (row.signal, row.at, &row.rid) == (signal, ping.at, &ping.rid);
-                // A start that shares a row begins no run.
-                ping.shared = alone.next_if(is_it).is_none() && signal == Signal::Start;
+                // An aggregated start begins no run, and an aggregated end matches no later start.
+                let is_open = whole.state.running().any(|(rid, _)| rid == ping.rid);
+                ping.shared = alone.next_if(is_it).is_none() && (signal == Signal::Start || !is_open);
                 whole.put(Input::Ping(&ping)).unwrap();
             }
             all += group.len() as u64;

@@ -173,11 +173,105 @@ fn a_run_that_never_ended_is_counted() {
     assert_eq!((view.never_finished, view.runs.len()), (1, 1));
     world.pass(hours(1) + secs(1));
     assert!(world.incidents.is_empty(), "the first one is given up");
-    for n in 0..RUNS_MAX {
-        world.run_says(Signal::Start, Some(&format!("run-{n}")));
+}
+
+#[test]
+fn a_hung_run_among_many_parallel_ones_is_reported() {
+    for hung in [0, 17, 39] {
+        let mut world = limited();
+        for signal in [Signal::Start, Signal::Success] {
+            for n in (0..40).filter(|n| signal == Signal::Start || *n != hung) {
+                world.run_says(signal, Some(&format!("w{n}")));
+            }
+            world.restart();
+            world.pass(mins(1));
+        }
+        assert_eq!(world.state.view(world.now).never_finished, 0);
+        world.pass(hours(2));
+        let reason = format!("run w{hung} did not finish within 2h");
+        assert_eq!(world.open().reason.text, reason);
     }
-    let view = world.state.view(world.now);
-    assert_eq!((view.never_finished, view.runs.len()), (2, RUNS_MAX));
+}
+
+#[test]
+fn runs_above_the_limit_cause_an_alert_that_names_the_limit() {
+    let mut world = limited();
+    for signal in [Signal::Start, Signal::Success] {
+        for n in 0..TIMED_RUNS_MAX + 5 {
+            world.pass(Duration::from_millis(20));
+            world.run_says(signal, Some(&format!("w{n}")));
+            assert!(world.state.durable().runs.len() <= TIMED_RUNS_MAX + 1);
+        }
+    }
+    world.pass(hours(2));
+    assert!(world.open().reason.text.starts_with("more than 1000 runs"));
+}
+
+#[test]
+fn runs_that_were_reported_do_not_accumulate() {
+    let mut world = limited();
+    for n in 0..100 {
+        world.run_says(Signal::Start, Some(&format!("w{n}")));
+        world.pass(hours(1));
+    }
+    assert_eq!(world.state.view(world.now).runs.len(), RUNS_MAX);
+    assert_eq!(world.incidents.len(), 1);
+}
+
+#[test]
+fn a_start_that_arrives_after_its_end_begins_no_run() {
+    for end in [Signal::Success, Signal::Exit(0), Signal::Fail] {
+        let mut world = limited();
+        for signal in [end, Signal::Start] {
+            for rid in ["a", "b"] {
+                world.run_says(signal, Some(rid));
+            }
+            world.pass(secs(2));
+            world.restart();
+        }
+        assert!(world.state.view(world.now).runs.is_empty());
+        assert_eq!(world.status() == Down, end == Signal::Fail);
+        world.success();
+        world.pass(hours(3));
+        assert_eq!(world.status(), Up);
+    }
+}
+
+#[test]
+fn a_worker_with_a_constant_run_id_is_timed_again_after_a_lost_start() {
+    let mut world = limited();
+    for _ in 0..2 {
+        world.run_says(Signal::Success, Some("worker"));
+        world.pass(secs(5));
+        world.run_says(Signal::Start, Some("worker"));
+        world.pass(mins(5));
+    }
+    world.pass(hours(2));
+    assert_eq!(world.open().reason.code, ReasonCode::HeartbeatOverrun);
+}
+
+#[test]
+fn a_reused_run_id_begins_another_run() {
+    use Signal::{Start, Success};
+    let cases: [(&[Signal], u64); 4] = [
+        (&[Start, Success, Start], 1),
+        (&[Success, Start, Start], 1),
+        (&[Success, Start, Success, Start], 1),
+        (&[Success, Start], 31),
+    ];
+    for (signals, gap) in cases {
+        let mut world = limited();
+        for signal in signals {
+            world.run_says(*signal, Some("backup"));
+            world.pass(secs(gap));
+        }
+        world.pass(hours(2));
+        assert_eq!(
+            world.open().reason.code,
+            ReasonCode::HeartbeatOverrun,
+            "{signals:?}"
+        );
+    }
 }
 
 #[test]

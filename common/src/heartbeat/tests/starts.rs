@@ -125,14 +125,18 @@ fn a_job_that_only_ever_starts_is_noticed_also_where_a_run_may_take_long() {
         let mut draft = every(mins(6));
         draft.max_run = Some(hours(2));
         let mut world = World::begin(&draft, at(BEGIN));
-        // Runs are given up before their limits: for the next one, or for want of room.
         for run in 0..30 {
             world.begins(rids, run);
             world.pass(mins(5));
         }
         let open = world.open();
-        assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
-        assert_eq!(open.transitions[0].at, at(BEGIN) + mins(126) + MILLI);
+        // A run is abandoned before its limit only if the next one has the same ID.
+        let (code, after) = match rids {
+            Rids::None | Rids::Same => (ReasonCode::HeartbeatMissed, mins(126)),
+            Rids::Unique => (ReasonCode::HeartbeatOverrun, mins(120)),
+        };
+        assert_eq!(open.reason.code, code);
+        assert_eq!(open.transitions[0].at, at(BEGIN) + after + MILLI);
     }
 }
 

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use serde::Deserialize;
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{
-    BODIES_KEPT, Heartbeat, HeartbeatStatus, OpenRun, PINGS_KEPT, Ping, View, marks, snippets,
+    BODIES_KEPT, Heartbeat, HeartbeatStatus, OpenRun, PINGS_KEPT, Ping, RUNS_MAX, View, marks,
+    snippets,
 };
 use vigilmon_common::time::Time;
 
@@ -88,6 +89,8 @@ struct HeartbeatPage {
     labels: Vec<String>,
     uptime: Vec<Figure>,
     runs: Vec<Run>,
+    /// Runs in progress that are not listed.
+    more_runs: usize,
     never_finished: u64,
     /// For editors; or why it cannot be shown to them.
     secret: Option<Result<Secret, OpenError>>,
@@ -233,7 +236,8 @@ fn shown(
         severity: spec.severity.as_str(),
         labels: labels.collect(),
         uptime: read.uptime,
-        runs: view.runs.iter().map(Run::of).collect(),
+        runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),
+        more_runs: view.runs.len().saturating_sub(RUNS_MAX),
         never_finished: view.never_finished,
         secret,
         former_until: former_until.map(When::at),

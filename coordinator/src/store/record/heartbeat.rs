@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use vigilmon_common::heartbeat::{
-    Downtime, Durable, Heartbeat, HeartbeatDraft, HeartbeatSpec, KeptBody, LastPing, OpenRun,
-    PingToken, Schedule, Unobserved,
+    Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, HeartbeatSpec, KeptBody,
+    LastPing, OpenRun, PingToken, Schedule, Unobserved,
 };
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::IncidentLog;
@@ -152,6 +152,12 @@ pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
         last_run_ms: durable.last_run.map(span),
         never_finished: durable.never_finished,
         given_up: durable.given_up.clone(),
+        early_ends: durable
+            .early_ends
+            .iter()
+            .flat_map(|ends| &ends.0)
+            .map(early_end_message)
+            .collect(),
         last_verdict_ms: millis(durable.last_verdict),
         version: durable.version,
         muted: durable.muted,
@@ -199,6 +205,8 @@ pub(super) fn durable(
         last_run: m.last_run_ms.map(Duration::from_millis),
         never_finished: m.never_finished,
         given_up: m.given_up,
+        early_ends: (!m.early_ends.is_empty())
+            .then(|| Box::new(EarlyEnds(m.early_ends.into_iter().map(early_end).collect()))),
         last_verdict: m.last_verdict_ms.map(time),
         version: m.version,
         muted: m.muted,
@@ -265,6 +273,22 @@ fn run(m: pb::OpenRun) -> OpenRun {
         started: time(m.started_ms),
         overrun: m.overrun,
         spared: Duration::from_millis(m.spared_ms),
+    }
+}
+
+fn early_end_message(end: &EarlyEnd) -> pb::EarlyEnd {
+    pb::EarlyEnd {
+        rid: end.rid.to_string(),
+        at_ms: end.at.as_millis(),
+        started: end.started,
+    }
+}
+
+fn early_end(m: pb::EarlyEnd) -> EarlyEnd {
+    EarlyEnd {
+        rid: m.rid.into(),
+        at: time(m.at_ms),
+        started: m.started,
     }
 }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use vigilmon_common::decide::{Durable, Flapping, Said, Status};
 use vigilmon_common::heartbeat::{
-    self, Downtime, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method, OpenRun, Ping,
-    PingToken, Signal, Unobserved,
+    self, Downtime, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method,
+    OpenRun, Ping, PingToken, Signal, Unobserved,
 };
 use vigilmon_common::id::{
     AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, SilenceId, StatusPageId, TokenId,
@@ -293,6 +293,11 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
         last_run: Some(Duration::from_millis(1234)),
         never_finished: 9,
         given_up: vec![990, 995],
+        early_ends: Some(Box::new(EarlyEnds(vec![EarlyEnd {
+            rid: "quick".into(),
+            at: DAY_START,
+            started: true,
+        }]))),
         last_verdict: Some(DAY_START),
         version: 4,
         muted: true,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use vigilmon_common::duration;
+use vigilmon_common::heartbeat::RUNS_MAX;
 use vigilmon_common::heartbeat::{Cron, slug_in_url};
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
@@ -379,7 +380,7 @@ fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<Strin
             &format!("took {}", format::lasting(took)),
         ));
     }
-    for run in &state.runs {
+    for run in state.runs.iter().take(RUNS_MAX) {
         let rid = if run.rid.is_empty() {
             String::new()
         } else {
@@ -391,6 +392,10 @@ fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<Strin
         let over = if run.overrun { " (too long)" } else { "" };
         let text = format!("{rid}since {since} UTC, {so_far}{over}");
         lines.extend(words("Running", &text));
+    }
+    if state.runs.len() > RUNS_MAX {
+        let more = counted(state.runs.len() - RUNS_MAX, "more run");
+        lines.push(field("", &format!("and {more}")));
     }
     if state.never_finished > 0 {
         let runs = counted(state.never_finished, "run");
