@@ -12,9 +12,11 @@ use crate::monitor::Severity;
 use crate::name::Name;
 use crate::time::Time;
 
+mod active;
 mod draft;
 mod schedule;
 
+pub use active::active;
 pub use draft::SilenceDraft;
 pub use schedule::{End, Schedule, Window};
 

@@ -254,3 +254,52 @@ fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
         ["incident.opened", "incident.resolved"].repeat(points.len())
     );
 }
+
+#[test]
+fn doctor_and_the_dashboard_show_active_silences() {
+    let scene = Scene::start();
+    let target = Target::start();
+    scene.watch("shop", &target.url(), &["--label", "team=web"]);
+    scene.watch("blog", &target.url(), &[]);
+    for line in [
+        "heartbeat add orders --every 1h --label team=web",
+        "maintenance add forgotten --label team=web --for 30d --reason <b>racks",
+        "maintenance add future --at 2099-01-01T00:00:00Z --for 1h",
+    ] {
+        scene.cli.ok(&words(line));
+    }
+    let listed = scene.cli.json(&["maintenance", "list"]);
+    let ends_at = listed[0]["next"][0]["ends_at"].as_str().unwrap();
+    let scope = "notifications for all monitors and heartbeats with team=web";
+
+    let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
+    let finding = format!(
+        "forgotten (<b>racks) holds {scope} until {}",
+        &ends_at[..10]
+    );
+    assert!(
+        doctor.contains(&finding) && !doctor.contains("future"),
+        "{doctor}"
+    );
+
+    let visit = Visit::begin(&scene.up, "viewer");
+    let banner = format!("Silenced until <time datetime=\"{}", &ends_at[..19]);
+    for path in [
+        "/",
+        "/monitors/shop",
+        "/heartbeats",
+        "/heartbeats/orders",
+        "/alerts/channels",
+        "/alerts/routing",
+    ] {
+        let page = visit.look(path).body;
+        assert!(
+            page.contains(&banner) && page.contains(scope),
+            "{path}: {page}"
+        );
+        assert!(!page.contains("<b>racks") && !page.contains("maintenance future"));
+    }
+    assert!(!visit.look("/monitors/blog").body.contains("Silenced"));
+    scene.cli.ok(&words("maintenance remove forgotten"));
+    assert!(!visit.look("/").body.contains("Silenced"));
+}

@@ -12,10 +12,12 @@ use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Row, RowState};
 use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::plural::counted;
 use vigilmon_common::session::assignment::RejectWhy;
+use vigilmon_common::silence;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
@@ -56,6 +58,7 @@ impl Api {
             found.extend(status_pages(&directory));
         }
         found.extend(alarms(&self.engine.configuration()));
+        found.extend(silences(&self.engine.routing(), now));
         found.extend(mail(self.surroundings.mail().await));
         found.extend(coordinators(&self.surroundings).await?);
         let stores = self.engine.stores();
@@ -90,7 +93,17 @@ fn or_well(check: &str, mut found: Vec<Finding>, well: String) -> Vec<Finding> {
     if found.is_empty() {
         found.push(finding(check, FindingLevel::Ok, well, ""));
     }
-    found.truncate(FINDINGS_MAX);
+    if found.len() > FINDINGS_MAX {
+        let omitted = found.split_off(FINDINGS_MAX);
+        let fails = omitted.iter().any(|one| one.level() == FindingLevel::Fail);
+        let level = if fails {
+            FindingLevel::Fail
+        } else {
+            FindingLevel::Warn
+        };
+        let text = format!("{} not shown", counted(omitted.len(), "more finding"));
+        found.push(finding(check, level, text, ""));
+    }
     found
 }
 
@@ -372,6 +385,29 @@ fn alarms(configuration: &Configuration) -> Vec<Finding> {
     or_well("alarms", found, well)
 }
 
+/// Active silences and maintenance windows.
+fn silences(routing: &Routing, now: Time) -> Vec<Finding> {
+    let found = silence::active(routing, now)
+        .into_iter()
+        .map(|(silence, until)| {
+            let until = until.to_rfc3339();
+            let until = until.get(..16).unwrap_or(&until).replace('T', " ");
+            let text = format!(
+                "{silence} holds {} until {until} UTC",
+                silence.scope(routing)
+            );
+            let (kind, name) = (silence.kind(), silence.name());
+            let name = if name.contains(' ') {
+                format!("'{name}'")
+            } else {
+                name
+            };
+            let remedy = format!("to remove it, run `vigilmon {kind} remove {name}`");
+            finding("silences", FindingLevel::Warn, text, &remedy)
+        });
+    or_well("silences", found.collect(), "none active".to_owned())
+}
+
 async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>, Status> {
     let all = surroundings.coordinators().await?;
     let Some(leader) = all.iter().find(|one| one.leads) else {
@@ -565,6 +601,16 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].level(), FindingLevel::Warn);
         assert!(found[0].remedy.contains("agent token add"), "{found:?}");
+    }
+
+    #[test]
+    fn omitted_findings_are_counted_and_keep_their_level() {
+        let one = |level| finding("agents", level, String::new(), "");
+        let mut all = vec![one(FindingLevel::Warn); FINDINGS_MAX + 1];
+        all.push(one(FindingLevel::Fail));
+        let last = or_well("agents", all, String::new()).pop().unwrap();
+        assert_eq!(last.text, "2 more findings not shown");
+        assert_eq!(last.level(), FindingLevel::Fail);
     }
 
     #[test]

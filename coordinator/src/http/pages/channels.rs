@@ -5,6 +5,7 @@ use axum::extract::State;
 use axum::response::Response;
 use vigilmon_common::notify::channel::Channel;
 
+use super::silences::Silences;
 use super::{Frame, Pages, Wanted};
 use crate::engine::Directory;
 use crate::web_sessions::SignedIn;
@@ -46,6 +47,7 @@ impl Row {
 #[template(path = "pages/channels.html", blocks = ["main"])]
 struct ChannelsPage {
     frame: Frame,
+    silences: Silences,
     rows: Vec<Row>,
 }
 
@@ -59,7 +61,12 @@ pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wan
         let rows = channels.into_iter().map(|one| Row::of(one, &directory));
         rows.collect()
     };
-    let page = ChannelsPage { frame, rows };
+    let silences = Silences::active(&pages.site.engine, None);
+    let page = ChannelsPage {
+        frame,
+        silences,
+        rows,
+    };
     wanted.answer(&page.frame, &page, &page.as_main())
 }
 

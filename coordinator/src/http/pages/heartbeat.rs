@@ -19,6 +19,7 @@ use super::format::{When, ran};
 use super::heartbeats::Why;
 use super::incidents::IncidentRow;
 use super::phases::Bars;
+use super::silences::Silences;
 use super::uptime::{self, Figure};
 use super::{Frame, Pages, Wanted, no, schedule};
 use crate::engine::{CommandError, Handle};
@@ -66,6 +67,7 @@ struct Run {
 #[template(path = "pages/heartbeat.html", blocks = ["main"])]
 struct HeartbeatPage {
     frame: Frame,
+    silences: Silences,
     id: String,
     name: String,
     status: &'static str,
@@ -139,7 +141,10 @@ pub(super) async fn page(
         Ok(read) => read,
         Err(error) => return no(&error),
     };
-    let page = shown(frame, &heartbeat, secret, read, now);
+    let page = HeartbeatPage {
+        silences: Silences::active(engine, Some((&*heartbeat).into())),
+        ..shown(frame, &heartbeat, secret, read, now)
+    };
     wanted.answer(&page.frame, &page, &page.as_main())
 }
 
@@ -210,6 +215,7 @@ fn shown(
     let labels = spec.labels.iter().map(|(k, v)| format!("{k}={v}"));
     HeartbeatPage {
         frame,
+        silences: Silences::default(),
         id: heartbeat.id.to_string(),
         name: spec.name.to_string(),
         status: view.status.as_str(),

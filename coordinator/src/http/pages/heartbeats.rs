@@ -12,6 +12,7 @@ use vigilmon_common::plural::counted;
 
 use super::format::When;
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
+use super::silences::Silences;
 use super::{Frame, Pages, Wanted, no, schedule, uptime};
 use crate::engine::{Directory, UptimeLately};
 use crate::web_sessions::SignedIn;
@@ -119,6 +120,7 @@ struct Row {
 #[template(path = "pages/heartbeats.html", blocks = ["main"])]
 struct HeartbeatsPage {
     frame: Frame,
+    silences: Silences,
     verdict: (&'static str, String),
     around: Around,
     rows: Vec<Row>,
@@ -147,6 +149,7 @@ pub(super) async fn page(
     let uptimes = engine.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = HeartbeatsPage {
+        silences: Silences::active(engine, None),
         verdict: verdict(
             &selected.counts,
             around.exist,

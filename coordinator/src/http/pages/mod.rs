@@ -53,6 +53,7 @@ mod response_times;
 mod routing;
 mod schedule;
 mod sign_in;
+mod silences;
 mod status_pages;
 mod uptime;
 

@@ -23,6 +23,7 @@ use super::incident::agent_name;
 use super::incidents::IncidentRow;
 use super::phases::{Bars, Timing};
 use super::response_times::{Asked, Rendered};
+use super::silences::Silences;
 use super::uptime::{self, Figure};
 use super::{Frame, Pages, Wanted, no};
 use crate::engine::{CommandError, Directory, Handle};
@@ -71,6 +72,7 @@ struct Failure {
 #[template(path = "pages/monitor.html", blocks = ["main"])]
 struct MonitorPage {
     frame: Frame,
+    silences: Silences,
     id: String,
     name: String,
     kind: &'static str,
@@ -144,6 +146,7 @@ async fn shown(
         .map(|(key, value)| format!("{key}={value}"));
     Ok(MonitorPage {
         frame,
+        silences: Silences::active(engine, Some(monitor.into())),
         id: monitor.id.to_string(),
         name: spec.name.to_string(),
         kind: spec.kind.as_str(),

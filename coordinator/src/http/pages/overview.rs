@@ -14,6 +14,7 @@ use vigilmon_common::plural::counted;
 use super::format::{When, said, vote};
 use super::heartbeats::{self, Summary};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
+use super::silences::Silences;
 use super::{Frame, Pages, Wanted, no, uptime};
 use crate::engine::{Directory, UptimeLately};
 use crate::web_sessions::SignedIn;
@@ -95,6 +96,7 @@ struct Row {
 #[template(path = "pages/overview.html", blocks = ["main"])]
 struct OverviewPage {
     frame: Frame,
+    silences: Silences,
     verdict: (&'static str, String),
     /// How the heartbeats stand, where there are any.
     heartbeats: Option<Summary>,
@@ -124,6 +126,7 @@ pub(super) async fn page(
     let uptimes = engine.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = OverviewPage {
+        silences: Silences::active(engine, None),
         verdict: verdict(&selected.counts, around.exist, &listed("monitor", &around)),
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,

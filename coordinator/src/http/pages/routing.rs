@@ -19,6 +19,7 @@ use super::fields::watched_names;
 use super::form_page::by;
 use super::guard::Editor;
 use super::monitor::actions::Sure;
+use super::silences::Silences;
 use super::{Frame, Pages, Wanted, no, refused, see_other};
 use crate::engine::{CommandError, Directory, Handle, Object};
 use crate::web_sessions::SignedIn;
@@ -65,6 +66,7 @@ struct HeardRow {
 #[template(path = "pages/routing.html", blocks = ["main"])]
 struct RoutingPage {
     frame: Frame,
+    silences: Silences,
     rows: Vec<Row>,
     has_channels: bool,
     /// Names of which nobody hears, and how many more.
@@ -96,6 +98,7 @@ pub(super) async fn page(
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let directory = engine.directory().read();
     let page = RoutingPage {
+        silences: Silences::active(engine, None),
         frame,
         rows: routes
             .into_iter()

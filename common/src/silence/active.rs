@@ -1,0 +1,46 @@
+//! The silences that are active now, described for `doctor` and the dashboard.
+
+use super::Silence;
+use crate::fleet::coverage::abbreviated;
+use crate::name::Name;
+use crate::notify::routing::Routing;
+use crate::time::Time;
+
+/// The active silences with the end of their current window, the latest end first.
+#[must_use]
+pub fn active(routing: &Routing, now: Time) -> Vec<(&Silence, Time)> {
+    let all = routing.silences.iter();
+    let mut active: Vec<_> = all
+        .filter_map(|silence| Some((silence, silence.holds_until(now)?)))
+        .collect();
+    active.sort_by_key(|(_, until)| std::cmp::Reverse(*until));
+    active
+}
+
+impl Silence {
+    /// The notifications that it holds, such as `warning notifications for db to pager`.
+    #[must_use]
+    pub fn scope(&self, routing: &Routing) -> String {
+        let severities: Vec<_> = self.severity.iter().map(|one| one.as_str()).collect();
+        let mut words = vec![severities.join(" and "), "notifications for".to_owned()];
+        words.push(match self.monitors.as_slice() {
+            [] => "all monitors and heartbeats".to_owned(),
+            names => abbreviated(names.iter().map(Name::as_str)),
+        });
+        if !self.labels.is_empty() {
+            let labels = self.labels.iter();
+            let labels: Vec<_> = labels
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect();
+            words.push(format!("with {}", labels.join(", ")));
+        }
+        if !self.channels.is_empty() {
+            let names = self.channels.iter().map(|id| {
+                let channel = routing.channels.get(id);
+                channel.map_or("a removed channel", |channel| channel.name.as_str())
+            });
+            words.push(format!("to {}", abbreviated(names)));
+        }
+        words.join(" ").trim_start().to_owned()
+    }
+}

@@ -1,0 +1,50 @@
+//! Banners for active silences and maintenance windows.
+
+use vigilmon_common::notify::matching::concerns;
+use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::silence;
+
+use super::format::When;
+use crate::engine::Handle;
+
+/// The most silences that a page lists.
+const LISTED_MAX: usize = 5;
+
+/// The active silences, for `pages/silences.html`.
+#[derive(Default)]
+pub(super) struct Silences {
+    pub(super) listed: Vec<Banner>,
+    /// How many are not listed.
+    pub(super) more: usize,
+}
+
+pub(super) struct Banner {
+    /// The type, name and reason.
+    pub(super) title: String,
+    /// The notifications that it holds.
+    pub(super) scope: String,
+    pub(super) until: When,
+}
+
+impl Silences {
+    /// All active silences, or those that match one monitor or heartbeat.
+    pub(super) fn active(engine: &Handle, of: Option<Watched<'_>>) -> Self {
+        let routing = engine.routing();
+        let mut active = silence::active(&routing, engine.clock().now());
+        if let Some(one) = of {
+            active.retain(|(silence, _)| concerns(silence, one.name, one.labels, one.severity));
+        }
+        let listed = active
+            .iter()
+            .take(LISTED_MAX)
+            .map(|(silence, until)| Banner {
+                title: silence.to_string(),
+                scope: silence.scope(&routing),
+                until: When::at(*until),
+            });
+        Self {
+            listed: listed.collect(),
+            more: active.len().saturating_sub(LISTED_MAX),
+        }
+    }
+}
