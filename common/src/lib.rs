@@ -29,6 +29,7 @@ pub mod proxy;
 pub mod public_url;
 pub mod quorum;
 pub mod redact;
+pub mod references;
 pub mod response_times;
 pub mod result;
 pub mod scalar;

@@ -8,17 +8,18 @@ use vigilmon_common::decide::View;
 use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::SkewTracker;
 use vigilmon_common::fleet::unjudged;
-use vigilmon_common::heartbeat::Heartbeat;
-use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, SessionId, TokenId};
+use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, SessionId, SilenceId, TokenId};
 use vigilmon_common::incident::{AgentEvidence, Incident, Standing};
 use vigilmon_common::monitor::{self, Kind, Monitor};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::route::RouteNames;
 use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::references::{self, Edit, Referrers, Updates};
 use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
+use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 
 mod heartbeats;
@@ -85,6 +86,8 @@ pub struct Directory {
     heartbeats: heartbeats::Heartbeats,
     channels: BTreeMap<ChannelId, Channel>,
     routes: BTreeMap<RouteId, Route>,
+    /// Oldest first.
+    silences: Vec<Silence>,
     status_pages: status_pages::StatusPages,
     regions: BTreeMap<Region, RegionRecord>,
     agents: BTreeMap<AgentId, AgentView>,
@@ -109,6 +112,7 @@ impl Directory {
             .for_each(|key| directory.put_ping_key(key.clone()));
         directory.channels = state.channels.clone();
         directory.routes = state.routes.clone();
+        directory.silences = state.silences.values().cloned().collect();
         directory.regions = state.regions.clone();
         directory.load_status_pages(state);
         for record in state.agents.values() {
@@ -164,7 +168,6 @@ impl Directory {
     pub(crate) fn remove_monitor(&mut self, id: MonitorId) {
         if let Some(former) = self.monitors.remove(&id) {
             self.names.remove(&former.spec.name);
-            self.status_pages.forget(id);
         }
     }
 
@@ -196,19 +199,60 @@ impl Directory {
     /// What names a channel: routes, monitors, heartbeats, and channels whose fallback it is.
     #[must_use]
     pub fn users_of_channel(&self, id: ChannelId) -> Vec<String> {
-        let leads_here =
-            |r: &&Route| r.to.contains(&id) || r.then.iter().any(|step| step.to.contains(&id));
-        let routes = self.routes().values().filter(leads_here);
-        let monitors = self.monitors().filter(|m| m.spec.notify.contains(&id));
-        let names = |h: &&Arc<Heartbeat>| h.spec.notify.contains(&id);
-        let heartbeats = self.heartbeats().filter(names);
-        let fallbacks = self.channels().values().filter(|c| c.fallback == Some(id));
-        routes
-            .map(|r| format!("route `{}`", r.name))
-            .chain(monitors.map(|m| format!("monitor `{}`", m.spec.name)))
-            .chain(heartbeats.map(|h| format!("heartbeat `{}`", h.spec.name)))
-            .chain(fallbacks.map(|c| format!("channel `{}`", c.name)))
-            .collect()
+        let (routes, channels) = (self.routes.values(), self.channels.values());
+        references::channel_users(id, routes, self.monitors(), self.heartbeats(), channels)
+    }
+
+    /// The updates that keep all references valid after an edit.
+    #[must_use]
+    pub fn follow(&self, edit: &Edit, now: Time) -> Updates {
+        let referrers = Referrers {
+            routes: self.routes.values().collect(),
+            silences: &self.silences,
+            status_pages: self.status_pages().values().map(|one| &one.page).collect(),
+            exists: &|name| self.is_watched(name),
+        };
+        referrers.follow(edit, now)
+    }
+
+    /// The names in a monitor matcher that no monitor or heartbeat has.
+    #[must_use]
+    pub fn missing_monitors(&self, matcher: &[Name]) -> Vec<String> {
+        let missing = matcher.iter().filter(|name| !self.is_watched(name));
+        missing.map(ToString::to_string).collect()
+    }
+
+    fn is_watched(&self, name: &Name) -> bool {
+        self.taken(name, None).is_some()
+    }
+
+    pub(crate) fn put_references(&mut self, updates: &Updates) {
+        for route in &updates.routes {
+            self.put_route(route.clone());
+        }
+        for silence in &updates.silences {
+            self.put_silence(silence.clone());
+        }
+        for page in &updates.status_pages {
+            self.put_status_page(page.clone());
+        }
+    }
+
+    /// All silences, oldest first.
+    #[must_use]
+    pub fn silences(&self) -> &[Silence] {
+        &self.silences
+    }
+
+    pub(crate) fn put_silence(&mut self, silence: Silence) {
+        match self.silences.iter_mut().find(|one| one.id == silence.id) {
+            Some(stored) => *stored = silence,
+            None => self.silences.push(silence),
+        }
+    }
+
+    pub(crate) fn remove_silence(&mut self, id: SilenceId) {
+        self.silences.retain(|one| one.id != id);
     }
 
     pub(crate) fn put_channel(&mut self, channel: Channel) {

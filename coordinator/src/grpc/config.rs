@@ -16,6 +16,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::references::Edit;
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::{self, heartbeat_to_wire};
 use vigilmon_proto::convert::monitor::{draft_over, monitor_to_wire};
@@ -63,6 +64,7 @@ impl ConfigService for Api {
                 answer.unchanged = count(plan.unchanged);
                 answer.steps = self.plan_steps(&planned.on, &plan);
                 answer.unheard = planned.unheard;
+                answer.notes = plan.references.notes;
                 add_warnings(&mut answer.steps, &planned.moved);
             }
             Err(problems) => answer.problems = problems_to_wire(&problems),
@@ -96,6 +98,7 @@ impl ConfigService for Api {
             unchanged: count(plan.unchanged),
             steps: self.plan_steps(&planned.on, &plan),
             secrets: planned.made,
+            notes: plan.references.notes.clone(),
             unheard: planned.unheard,
         };
         add_warnings(&mut answer.steps, &planned.moved);
@@ -114,6 +117,26 @@ impl ConfigService for Api {
         self.change_region(caller.actor(), request)
             .await
             .map(Response::new)
+    }
+
+    async fn preview_removal(
+        &self,
+        request: Request<v1::PreviewRemovalRequest>,
+    ) -> Result<Response<v1::PreviewRemovalResponse>, Status> {
+        let caller = Caller::reader(&request)?;
+        let request = request.into_inner();
+        caller.project(&request.project)?;
+        let directory = self.engine.directory().read();
+        let edit = match (
+            directory.find_watched(&request.id),
+            directory.channel(&request.id),
+        ) {
+            (Some(watched), _) => Edit::Remove([watched].into()),
+            (None, Some(channel)) => Edit::RemoveChannel(channel.id),
+            (None, None) => return Err(error::not_found(Object::Monitor, &request.id)),
+        };
+        let notes = directory.follow(&edit, self.engine.clock().now()).notes;
+        Ok(Response::new(v1::PreviewRemovalResponse { notes }))
     }
 
     type ExportStream = BoxStream<'static, Result<v1::Configuration, Status>>;

@@ -142,7 +142,15 @@ impl RouteService for Api {
 
 impl Api {
     pub(super) fn route(&self, route: &Route, project: &str) -> v1::Route {
-        route_to_wire(route, project, &|id| self.channel_name(id))
+        let missing_monitors = self
+            .engine
+            .directory()
+            .read()
+            .missing_monitors(&route.monitors);
+        v1::Route {
+            missing_monitors,
+            ..route_to_wire(route, project, &|id| self.channel_name(id))
+        }
     }
 
     fn stored_route(&self, reference: &str) -> Result<Route, Status> {

@@ -80,6 +80,14 @@ impl SilenceService for Api {
 
 impl Api {
     fn silence(&self, silence: &Silence) -> v1::Silence {
-        silence_to_wire(silence, &self.engine.routing(), self.engine.clock().now())
+        let missing_monitors = self
+            .engine
+            .directory()
+            .read()
+            .missing_monitors(&silence.monitors);
+        v1::Silence {
+            missing_monitors,
+            ..silence_to_wire(silence, &self.engine.routing(), self.engine.clock().now())
+        }
     }
 }

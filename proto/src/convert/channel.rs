@@ -137,6 +137,7 @@ pub fn route_to_wire(
         to: names_of(&route.to, channel_name),
         create_time: Some(timestamp(route.created_at)),
         remind: route.remind.map(duration),
+        missing_monitors: Vec::new(),
         then: route
             .then
             .iter()

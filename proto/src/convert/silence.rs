@@ -73,5 +73,6 @@ pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::S
         create_time: Some(timestamp(silence.created_at)),
         end_time: silence.ended_at.or(ran_out).map(timestamp),
         matches_nothing: false,
+        missing_monitors: Vec::new(),
     }
 }

@@ -101,9 +101,8 @@ pub(crate) async fn run(
                 r#ref: channel.id.clone(),
                 etag: String::new(),
             };
-            let removed = client
-                .channels()
-                .delete_channel(request)
+            let removal = async { client.channels().delete_channel(request).await };
+            let removed = super::configuration::with_removal_notes(client, &channel.id, removal)
                 .await?
                 .into_inner();
             let value = json!({ "id": channel.id, "name": channel.name, "removed": true });

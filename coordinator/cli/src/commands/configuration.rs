@@ -316,6 +316,7 @@ struct Told<'a> {
     unchanged: u32,
     secrets: &'a [v1::MadeSecret],
     unheard: Option<&'a v1::Unheard>,
+    notes: &'a [String],
     applied: bool,
 }
 
@@ -326,6 +327,7 @@ impl<'a> Told<'a> {
             unchanged: plan.unchanged,
             secrets: &[],
             unheard: plan.unheard.as_ref(),
+            notes: &plan.notes,
             applied: false,
         }
     }
@@ -336,6 +338,7 @@ impl<'a> Told<'a> {
             unchanged: done.unchanged,
             secrets: &done.secrets,
             unheard: done.unheard.as_ref(),
+            notes: &done.notes,
             applied: true,
         }
     }
@@ -385,6 +388,7 @@ impl<'a> Told<'a> {
     /// Says on stderr of whose failures nobody hears any more, and each advice once.
     fn warn(&self) {
         let is = if self.applied { "is" } else { "would be" };
+        print_notes(self.notes);
         unheard::warn(is, self.unheard);
         let mut advised: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for step in self.steps.iter().filter(|step| !step.advice.is_empty()) {
@@ -400,6 +404,32 @@ impl<'a> Told<'a> {
     }
 }
 
+/// Runs the removal of a monitor, heartbeat or channel, and prints its effect on the objects that
+/// referred to it.
+pub(super) async fn with_removal_notes<T>(
+    client: &Client,
+    id: &str,
+    removal: impl Future<Output = Result<T, tonic::Status>>,
+) -> Result<T, Failure> {
+    let request = v1::PreviewRemovalRequest {
+        project: client.project.clone(),
+        id: id.to_owned(),
+    };
+    // Older coordinators do not implement the preview. The removal reports any other error itself.
+    let preview = client.configuration().preview_removal(request).await;
+    let removed = removal.await?;
+    if let Ok(preview) = preview {
+        print_notes(&preview.get_ref().notes);
+    }
+    Ok(removed)
+}
+
+fn print_notes(notes: &[String]) {
+    for note in notes {
+        output::note(&format!("note: {note}"));
+    }
+}
+
 /// Prints changes in the format of `apply`, or of `diff` if they were not `applied`.
 pub(super) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: bool, format: Format) {
     let told = Told {
@@ -407,6 +437,7 @@ pub(super) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: boo
         unchanged,
         secrets: &[],
         unheard: None,
+        notes: &[],
         applied,
     };
     tell(&told, format);

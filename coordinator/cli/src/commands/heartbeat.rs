@@ -350,7 +350,8 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
         r#ref: heartbeat.id.clone(),
         etag: String::new(),
     };
-    client.heartbeats().delete_heartbeat(request).await?;
+    let removal = async { client.heartbeats().delete_heartbeat(request).await };
+    super::configuration::with_removal_notes(client, &heartbeat.id, removal).await?;
     let value = json!({ "id": heartbeat.id, "name": heartbeat.name, "removed": true });
     let text = format!("removed {}", heartbeat.name);
     Ok(done(format, &text, &value))

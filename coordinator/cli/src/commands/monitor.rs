@@ -382,7 +382,8 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
         r#ref: monitor.id.clone(),
         etag: String::new(),
     };
-    client.monitors().delete_monitor(request).await?;
+    let removal = async { client.monitors().delete_monitor(request).await };
+    super::configuration::with_removal_notes(client, &monitor.id, removal).await?;
     let value = json!({ "id": monitor.id, "name": monitor.name, "removed": true });
     Ok(done(format, &format!("removed {}", monitor.name), &value))
 }

@@ -18,6 +18,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unheard, Watched};
+use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 
 use super::directory::Directory;
@@ -41,6 +42,8 @@ pub struct Configuration {
     pub channels: BTreeMap<ChannelId, Channel>,
     /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
+    /// Silences and maintenance windows, including those that have ended. Oldest first.
+    pub silences: Vec<Silence>,
     /// Status pages.
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// Regions.
@@ -53,6 +56,12 @@ impl Configuration {
     pub fn channel_named(&self, name: &str) -> Option<&Channel> {
         let name = Name::parse(name).ok()?;
         self.channels.values().find(|c| c.name == name)
+    }
+
+    /// Whether a monitor or heartbeat has this name.
+    #[must_use]
+    pub fn is_watched(&self, name: &Name) -> bool {
+        self.monitors.contains_key(name) || self.heartbeats.contains_key(name)
     }
 
     /// The names of all monitors and heartbeats.
@@ -78,6 +87,9 @@ impl Configuration {
         }
         for save in &plan.routes {
             after.routes.insert(save.now.id, save.now.clone());
+        }
+        for save in &plan.status_pages {
+            after.status_pages.insert(save.now.id, save.now.clone());
         }
         for gone in &plan.gone {
             after.monitors.remove(&gone.spec.name);
@@ -195,6 +207,7 @@ impl Directory {
                 .collect(),
             channels: self.channels().clone(),
             routes: self.routes().clone(),
+            silences: self.silences().to_vec(),
             status_pages: self
                 .status_pages()
                 .values()
@@ -229,6 +242,12 @@ impl Directory {
         }
         for one in self.status_pages().values() {
             enter(b's', one.page.id.as_bytes(), one.page.version);
+        }
+        // Silences have no version. The sort makes the result independent of the creation order.
+        let mut silences: Vec<&Silence> = self.silences().iter().collect();
+        silences.sort_by_key(|one| one.id);
+        for one in silences {
+            enter(b'q', format!("{one:?}").as_bytes(), 0);
         }
         for one in self.regions().values() {
             enter(b'g', one.region.as_str().as_bytes(), 0);

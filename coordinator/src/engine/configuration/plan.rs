@@ -15,6 +15,7 @@ use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::references::{Edit, Referrers, Updates, existing};
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -59,6 +60,8 @@ pub struct Plan {
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
     /// Status pages to save.
     pub status_pages: Vec<Save<StatusPage>>,
+    /// Updates to other objects that refer to the removed monitors and heartbeats.
+    pub references: Updates,
     /// How many objects were named that stay as they are.
     pub unchanged: usize,
     /// The detail of its audit entries. Defaults to `apply`.
@@ -124,6 +127,7 @@ pub(crate) fn plan(
     let watched = planner.watched(wanted, &regions, &channels);
     planner.routes(&wanted.routes, &channels, &watched);
     planner.status_pages(&wanted.status_pages, &watched);
+    planner.follow_removals();
     planner.problems.or(planner.out)
 }
 
@@ -330,13 +334,54 @@ impl Planner<'_> {
                 route.created_at = self.input.now;
                 route.version = 1;
             }
-            if former.as_ref() == Some(&route) {
+            let is_unchanged = former.as_ref().is_some_and(|former| {
+                let monitors = self.without_stale(&former.monitors, watched);
+                route
+                    == Route {
+                        monitors,
+                        ..former.clone()
+                    }
+            });
+            if is_unchanged {
                 self.out.unchanged += 1;
                 continue;
             }
             route.version += u64::from(former.is_some());
             self.out.routes.push(Save { former, now: route });
         }
+    }
+
+    /// A stored matcher without the names that exist neither before nor after the plan. `export`
+    /// omits those, and their absence is not a change.
+    fn without_stale(&self, matcher: &[Name], watched: &Watched) -> Vec<Name> {
+        let exists =
+            |name: &Name| self.input.on.is_watched(name) || watched.find(name.as_str()).is_some();
+        existing(matcher, exists).unwrap_or_else(|| matcher.to_vec())
+    }
+
+    fn follow_removals(&mut self) {
+        let monitors = self
+            .out
+            .gone
+            .iter()
+            .map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self
+            .out
+            .gone_heartbeats
+            .iter()
+            .map(|one| (one.id, one.spec.name.clone()));
+        let removed: BTreeMap<_, _> = monitors.chain(heartbeats).collect();
+        if removed.is_empty() {
+            return;
+        }
+        let after = self.input.on.with(&self.out);
+        let referrers = Referrers {
+            routes: after.routes.values().collect(),
+            silences: &after.silences,
+            status_pages: after.status_pages.values().collect(),
+            exists: &|name| after.is_watched(name),
+        };
+        self.out.references = referrers.follow(&Edit::Remove(removed), self.input.now);
     }
 
     fn name(&mut self, at: &str, text: &str) -> Option<Name> {

@@ -191,7 +191,6 @@ impl Directory {
 
     pub(crate) fn remove_heartbeat(&mut self, id: MonitorId) {
         self.heartbeats.remove(id);
-        self.status_pages.forget(id);
     }
 
     pub(crate) fn put_ping_key(&mut self, key: PingKeyRecord) {

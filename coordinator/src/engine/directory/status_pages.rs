@@ -35,15 +35,6 @@ impl StatusPages {
         self.by_host.extend(host.map(|host| (host, id)));
         self.pages.insert(id, Arc::new(one));
     }
-
-    /// A monitor or heartbeat is gone.
-    pub(super) fn forget(&mut self, watched: MonitorId) {
-        let shows = |one: &PublicPage| one.page.entries.iter().any(|e| e.watched == watched);
-        for one in self.pages.values_mut().filter(|one| shows(one)) {
-            let entries = &mut Arc::make_mut(one).page.entries;
-            entries.retain(|entry| entry.watched != watched);
-        }
-    }
 }
 
 impl Directory {

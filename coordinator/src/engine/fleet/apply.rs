@@ -9,6 +9,7 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::time::Time;
 
 use super::api_tokens::DEFAULT_PROJECT;
+use super::references::reference_changes;
 use super::{Failure, Fleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
@@ -106,6 +107,7 @@ impl Fleet {
         for save in &plan.heartbeats {
             directory.put_heartbeat(Arc::clone(&save.now));
         }
+        directory.put_references(&plan.references);
         drop(directory);
         self.publish_directory();
     }
@@ -161,6 +163,7 @@ fn changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
         let change = Change::PutStatusPage(Box::new(save.now.clone()));
         enter(change, "status_page", action(save, "create"), id, name);
     }
+    changes.extend(reference_changes(by, &plan.references, detail, now));
     changes
 }
 

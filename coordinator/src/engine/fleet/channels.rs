@@ -12,6 +12,7 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
@@ -122,7 +123,7 @@ impl Fleet {
         }
         let now = self.context.clock.now();
         let object = format!("channel {}", channel.id);
-        let changes = vec![
+        let mut changes = vec![
             Change::RemoveChannel(channel.id),
             audit::entry(
                 by,
@@ -133,9 +134,10 @@ impl Fleet {
                 now,
             ),
         ];
+        let updates = self.follow(by, &Edit::RemoveChannel(channel.id), &mut changes, now);
         self.commit(changes).await?;
         self.directory.write().remove_channel(channel.id);
-        self.publish_directory();
+        self.publish_references(&updates);
         self.no_longer_failing(&channel.name, now).await
     }
 
@@ -234,7 +236,7 @@ impl Fleet {
         self.context.routing.store(Arc::new(Routing {
             channels: directory.channels().clone(),
             routes: directory.routes().clone(),
-            silences: self.context.routing.load().silences.clone(),
+            silences: directory.silences().to_vec(),
             region_names,
             public_url: self.public_url.clone(),
             epoch: self.context.epoch,

@@ -11,6 +11,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::name::Name;
 use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
@@ -107,11 +108,14 @@ impl Fleet {
         let now = self.context.clock.now();
         let object = format!("heartbeat {}", former.id);
         let name = former.spec.name.as_str();
-        let changes = vec![
+        let mut changes = vec![
             Change::RemoveHeartbeat(former.id),
             audit::entry(by, "heartbeat.remove", &object, name, "", now),
         ];
+        let edit = Edit::Remove([(former.id, former.spec.name.clone())].into());
+        let updates = self.follow(by, &edit, &mut changes, now);
         self.commit(changes).await?;
+        self.publish_references(&updates);
         self.directory.write().remove_heartbeat(former.id);
         self.forget_pings(closed).await?;
         self.changed();
@@ -165,15 +169,24 @@ impl Fleet {
     ) -> Result<Arc<Heartbeat>, Failure> {
         let object = format!("heartbeat {}", heartbeat.id);
         let name = heartbeat.spec.name.as_str();
-        let changes = vec![
+        let mut changes = vec![
             Change::PutHeartbeat(Box::new(heartbeat.clone())),
             audit::entry(by, action, &object, name, "", now),
         ];
+        let former = self.directory.read().watched_name(heartbeat.id);
+        let names = (former.as_ref(), &heartbeat.spec.name);
+        let renamed = self.follow_rename(by, names, &mut changes, now);
         self.commit(changes).await?;
         let heartbeat = Arc::new(heartbeat);
+        if let Some(updates) = &renamed {
+            self.match_both_names(updates);
+        }
         self.tell_heartbeats(HeartbeatMessage::Saved(Arc::clone(&heartbeat)))
             .await;
         self.directory.write().put_heartbeat(Arc::clone(&heartbeat));
+        if let Some(updates) = &renamed {
+            self.finish_rename(updates).await;
+        }
         self.changed();
         Ok(heartbeat)
     }

@@ -40,6 +40,7 @@ mod monitors;
 mod own_downtime;
 mod ping_urls;
 mod quarantine;
+mod references;
 mod regions;
 mod routes;
 mod silences;

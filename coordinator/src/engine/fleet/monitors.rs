@@ -10,6 +10,7 @@ use vigilmon_common::monitor::draft::{Known, MonitorDraft};
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
@@ -114,7 +115,10 @@ impl Fleet {
             ),
         ];
         changes.extend(reassigned.changes.iter().cloned());
+        let edit = Edit::Remove([(former.id, former.spec.name.clone())].into());
+        let updates = self.follow(by, &edit, &mut changes, now);
         self.commit(changes).await?;
+        self.publish_references(&updates);
         self.directory.write().remove_monitor(former.id);
         self.count_monitors([(None, Some(&*former))], now).await?;
         self.announce(reassigned).await;
@@ -137,11 +141,19 @@ impl Fleet {
             audit::entry(by, action, &object, monitor.spec.name.as_str(), "", now),
         ];
         changes.extend(reassigned.changes.iter().cloned());
+        let names = (former.map(|former| &former.spec.name), &monitor.spec.name);
+        let renamed = self.follow_rename(by, names, &mut changes, now);
         self.commit(changes).await?;
         let monitor = Arc::new(monitor);
+        if let Some(updates) = &renamed {
+            self.match_both_names(updates);
+        }
         self.directory.write().put_monitor(Arc::clone(&monitor));
         self.tell(monitor.id, ShardMessage::Saved(Arc::clone(&monitor)))
             .await;
+        if let Some(updates) = &renamed {
+            self.finish_rename(updates).await;
+        }
         self.count_monitors([(Some(&*monitor), former)], now)
             .await?;
         self.announce(reassigned).await;

@@ -4,6 +4,7 @@ use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::references::WithStoredNames;
 use vigilmon_runtime::random;
 
 use super::{Failure, Fleet};
@@ -19,11 +20,14 @@ impl Fleet {
         over: Option<(RouteId, Option<u64>)>,
     ) -> Result<Route, Failure> {
         let now = self.context.clock.now();
-        let mut route = draft.check(&*self.directory.read())?;
         let former = match over {
             None => None,
             Some((id, etag)) => Some(self.find_route(id, etag)?),
         };
+        let mut route = draft.check(&WithStoredNames {
+            names: &*self.directory.read(),
+            stored: former.as_ref().map_or(&[], |former| &former.monitors),
+        })?;
         let named = self
             .directory
             .read()

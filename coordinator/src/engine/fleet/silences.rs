@@ -1,10 +1,7 @@
-//! Commands on silences. They live in the routing alone: nothing but messages depends on them.
-
-use std::sync::Arc;
+//! Commands on silences.
 
 use vigilmon_common::id::SilenceId;
 use vigilmon_common::name::is_same;
-use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::silence::{SILENCES_MAX, Silence, SilenceDraft};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -23,7 +20,7 @@ impl Fleet {
         let now = self.context.clock.now();
         let id = SilenceId::new(now, random::bytes());
         let silence = draft.check(&*self.directory.read(), id, &by.name, now)?;
-        let mut all = self.context.routing.load().silences.clone();
+        let all = self.directory.read().silences().to_vec();
         if find(&all, &silence.name(), now).is_some() {
             return Err(CommandError::Exists {
                 object: Object::Silence,
@@ -35,6 +32,7 @@ impl Fleet {
             Change::PutSilence(Box::new(silence.clone())),
             audited(by, "create", &silence, now),
         ];
+        let mut evicted = None;
         if all.len() >= SILENCES_MAX {
             let oldest = all.iter().position(|one| one.is_over(now)).ok_or_else(|| {
                 CommandError::Refused {
@@ -46,10 +44,15 @@ impl Fleet {
                         .to_owned(),
                 }
             })?;
-            changes.push(Change::RemoveSilence(all.remove(oldest).id));
+            evicted = Some(all[oldest].id);
         }
-        all.push(silence.clone());
-        self.save_silences(all, changes).await?;
+        changes.extend(evicted.map(Change::RemoveSilence));
+        self.commit(changes).await?;
+        if let Some(id) = evicted {
+            self.directory.write().remove_silence(id);
+        }
+        self.directory.write().put_silence(silence.clone());
+        self.publish_directory();
         Ok(silence)
     }
 
@@ -59,34 +62,27 @@ impl Fleet {
         reference: &str,
     ) -> Result<Silence, Failure> {
         let now = self.context.clock.now();
-        let mut all = self.context.routing.load().silences.clone();
+        let all = self.directory.read().silences().to_vec();
         let place =
             find(&all, reference, now).ok_or_else(|| not_found(Object::Silence, reference))?;
-        all[place].ended_at = Some(now);
-        let silence = all[place].clone();
-        let change = match silence.has_begun(now) {
-            true => Change::PutSilence(Box::new(silence.clone())),
-            false => Change::RemoveSilence(all.remove(place).id),
+        let silence = Silence {
+            ended_at: Some(now),
+            ..all[place].clone()
         };
-        self.save_silences(all, vec![change, audited(by, "remove", &silence, now)])
+        let has_begun = silence.has_begun(now);
+        let change = match has_begun {
+            true => Change::PutSilence(Box::new(silence.clone())),
+            false => Change::RemoveSilence(silence.id),
+        };
+        self.commit(vec![change, audited(by, "remove", &silence, now)])
             .await?;
+        match has_begun {
+            true => self.directory.write().put_silence(silence.clone()),
+            false => self.directory.write().remove_silence(silence.id),
+        }
+        self.publish_directory();
         self.context.notifier.silence_ended();
         Ok(silence)
-    }
-
-    async fn save_silences(
-        &mut self,
-        silences: Vec<Silence>,
-        changes: Vec<Change>,
-    ) -> Result<(), Failure> {
-        self.commit(changes).await?;
-        let routing = &self.context.routing;
-        routing.store(Arc::new(Routing {
-            silences,
-            ..Routing::clone(&routing.load())
-        }));
-        self.changed();
-        Ok(())
     }
 }
 

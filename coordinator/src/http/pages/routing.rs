@@ -102,7 +102,7 @@ pub(super) async fn page(
         frame,
         rows: routes
             .into_iter()
-            .map(|route| row(route, &routing))
+            .map(|route| row(route, &routing, &directory))
             .collect(),
         has_channels: !routing.channels.is_empty(),
         unheard: without_audience(&directory, &routing),
@@ -123,7 +123,7 @@ fn without_audience(directory: &Directory, routing: &Routing) -> (Vec<String>, u
     (names.iter().map(ToString::to_string).collect(), more)
 }
 
-fn row(route: &Route, routing: &Routing) -> Row {
+fn row(route: &Route, routing: &Routing, directory: &Directory) -> Row {
     let labels = route
         .labels
         .iter()
@@ -132,6 +132,10 @@ fn row(route: &Route, routing: &Routing) -> Row {
         ("", list(&route.severity)),
         ("", labels.collect::<Vec<_>>().join(", ")),
         ("", list(&route.monitors)),
+        (
+            "removed: ",
+            directory.missing_monitors(&route.monitors).join(", "),
+        ),
         ("only ", list(&route.events)),
         ("", list(&route.scopes)),
     ];

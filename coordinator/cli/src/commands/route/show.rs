@@ -113,10 +113,18 @@ fn matchers(route: &v1::Route) -> [(&'static str, &'static str, Vec<String>); 5]
         .map(|(k, v)| format!("{k}={v}"))
         .collect();
     labels.sort();
+    let monitor = |name: &String| match route.missing_monitors.contains(name) {
+        true => format!("{name} (removed)"),
+        false => name.clone(),
+    };
     [
         ("severity", "Severity", severities(route)),
         ("label", "Labels", labels),
-        ("monitor", "Monitors", route.monitors.clone()),
+        (
+            "monitor",
+            "Monitors",
+            route.monitors.iter().map(monitor).collect(),
+        ),
         ("event", "Events", route.events.clone()),
         ("scope", "Scope", scopes(route)),
     ]
@@ -130,6 +138,8 @@ fn matches(route: &v1::Route) -> String {
         .collect();
     if said.is_empty() {
         "all global incidents".to_owned()
+    } else if !route.monitors.is_empty() && route.monitors == route.missing_monitors {
+        format!("nothing: {}", said.join(", "))
     } else {
         said.join(", ")
     }

@@ -40,6 +40,7 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
         say("Monitors", "all");
     }
     say("Monitors", &matching.monitors.join(", "));
+    say("Removed", &one.missing_monitors.join(", "));
     say("Labels", &labels.collect::<Vec<_>>().join(", "));
     say("Severity", &severities(&matching).join(", "));
     say("Channels", &matching.channels.join(", "));

@@ -1,0 +1,271 @@
+//! Keeps references to monitors, heartbeats and channels valid when they are renamed or removed.
+//!
+//! | Reference | Stored as | Rename | Removal |
+//! |---|---|---|---|
+//! | Route or silence to monitor | Name | Rewritten | Dropped, unless no other monitor remains |
+//! | Status page to monitor | ID | Unaffected | Dropped |
+//! | Silence to channel | ID | Unaffected | Dropped; the silence ends with its last channel |
+//! | Route, step, `notify` or fallback to channel | ID | Unaffected | Rejected ([`channel_users`]) |
+//!
+//! An empty matcher matches everything, so a removal never empties one. The last names stay, and
+//! match nothing until a monitor or heartbeat has one of them again.
+//!
+//! The caller commits the [`Updates`] together with the edit. To add a kind of referrer, add it to
+//! [`Referrers`] and [`Updates`], and implement `Referrer` for it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::heartbeat::Heartbeat;
+use crate::id::{ChannelId, MonitorId};
+use crate::monitor::Monitor;
+use crate::name::Name;
+use crate::notify::channel::{Channel, Route};
+use crate::notify::route::RouteNames;
+use crate::silence::Silence;
+use crate::status_page::StatusPage;
+use crate::time::Time;
+
+/// An edit that can invalidate references.
+#[derive(Clone, Debug)]
+pub enum Edit {
+    /// A monitor or heartbeat is renamed.
+    Rename {
+        /// The previous name.
+        from: Name,
+        /// The new name.
+        to: Name,
+    },
+    /// Monitors and heartbeats are removed.
+    Remove(BTreeMap<MonitorId, Name>),
+    /// A channel is removed.
+    RemoveChannel(ChannelId),
+}
+
+/// The objects whose references follow an [`Edit`].
+pub struct Referrers<'a> {
+    /// All routes.
+    pub routes: Vec<&'a Route>,
+    /// All silences, including those that have ended.
+    pub silences: &'a [Silence],
+    /// All status pages.
+    pub status_pages: Vec<&'a StatusPage>,
+    /// Whether a monitor or heartbeat has this name, ignoring the edit.
+    pub exists: &'a dyn Fn(&Name) -> bool,
+}
+
+/// The objects that an [`Edit`] affects.
+#[derive(Clone, Debug, Default)]
+pub struct Updates {
+    /// The routes to save.
+    pub routes: Vec<Route>,
+    /// The silences to save.
+    pub silences: Vec<Silence>,
+    /// The status pages to save.
+    pub status_pages: Vec<StatusPage>,
+    /// One sentence for users about each object that a removal affects.
+    pub notes: Vec<String>,
+}
+
+impl Referrers<'_> {
+    /// Returns the updates that keep all references valid after `edit`.
+    #[must_use]
+    pub fn follow(&self, edit: &Edit, now: Time) -> Updates {
+        let context = Context {
+            edit,
+            exists: self.exists,
+            now,
+        };
+        let mut notes = Vec::new();
+        Updates {
+            routes: context.update(self.routes.iter().copied(), &mut notes),
+            silences: context.update(self.silences.iter(), &mut notes),
+            status_pages: context.update(self.status_pages.iter().copied(), &mut notes),
+            notes,
+        }
+    }
+}
+
+/// Describes the objects that deliver to a channel. Any of them prevents its removal, because
+/// dropping the reference would lose notifications.
+pub fn channel_users<'a>(
+    id: ChannelId,
+    routes: impl Iterator<Item = &'a Route>,
+    monitors: impl Iterator<Item = &'a Arc<Monitor>>,
+    heartbeats: impl Iterator<Item = &'a Arc<Heartbeat>>,
+    channels: impl Iterator<Item = &'a Channel>,
+) -> Vec<String> {
+    let routes = routes.filter(|r| r.to.contains(&id) || r.then.iter().any(|s| s.to.contains(&id)));
+    let monitors = monitors.filter(|m| m.spec.notify.contains(&id));
+    let heartbeats = heartbeats.filter(|h| h.spec.notify.contains(&id));
+    let fallbacks = channels.filter(|c| c.fallback == Some(id));
+    routes
+        .map(|r| format!("route `{}`", r.name))
+        .chain(monitors.map(|m| format!("monitor `{}`", m.spec.name)))
+        .chain(heartbeats.map(|h| format!("heartbeat `{}`", h.spec.name)))
+        .chain(fallbacks.map(|c| format!("channel `{}`", c.name)))
+        .collect()
+}
+
+/// Also resolves the names that a stored route already has, so that the route can be edited after
+/// its monitors were removed.
+pub struct WithStoredNames<'a, N> {
+    /// The objects that exist.
+    pub names: &'a N,
+    /// The route's monitor matcher.
+    pub stored: &'a [Name],
+}
+
+impl<N: RouteNames> RouteNames for WithStoredNames<'_, N> {
+    fn monitor(&self, reference: &str) -> Option<Name> {
+        let stored = || {
+            Name::parse(reference)
+                .ok()
+                .filter(|name| self.stored.contains(name))
+        };
+        self.names.monitor(reference).or_else(stored)
+    }
+
+    fn channel(&self, reference: &str) -> Option<ChannelId> {
+        self.names.channel(reference)
+    }
+}
+
+/// Returns the part of a matcher that exists, or `None` if the matcher can no longer match.
+pub fn existing<T: Clone>(matcher: &[T], exists: impl Fn(&T) -> bool) -> Option<Vec<T>> {
+    let remaining: Vec<T> = matcher.iter().filter(|one| exists(one)).cloned().collect();
+    (matcher.is_empty() || !remaining.is_empty()).then_some(remaining)
+}
+
+struct Context<'a> {
+    edit: &'a Edit,
+    exists: &'a dyn Fn(&Name) -> bool,
+    now: Time,
+}
+
+trait Referrer: Clone + PartialEq {
+    /// Updates the references. Returns a note if a removal affects the object.
+    fn follow(&mut self, context: &Context<'_>) -> Option<String>;
+
+    /// Invalidates etags, so that a form that was opened earlier cannot restore the old references.
+    fn bump_version(&mut self) {}
+}
+
+impl Context<'_> {
+    fn update<'a, T: Referrer + 'a>(
+        &self,
+        objects: impl Iterator<Item = &'a T>,
+        notes: &mut Vec<String>,
+    ) -> Vec<T> {
+        let mut changed = Vec::new();
+        for before in objects {
+            let mut after = before.clone();
+            notes.extend(after.follow(self));
+            if after != *before {
+                after.bump_version();
+                changed.push(after);
+            }
+        }
+        changed
+    }
+
+    /// Updates a monitor matcher. Returns the effect of a removal.
+    fn update_matcher(&self, matcher: &mut Vec<Name>) -> Option<String> {
+        match self.edit {
+            Edit::Rename { from, to } => {
+                if matcher.contains(from) {
+                    // The new name may remain from a removed monitor.
+                    matcher.retain(|name| name != to);
+                    for name in matcher.iter_mut().filter(|name| *name == from) {
+                        name.clone_from(to);
+                    }
+                }
+                None
+            }
+            Edit::Remove(removed) => {
+                let is_removed = |name: &Name| removed.values().any(|one| one == name);
+                let lost = matcher.iter().filter(|name| is_removed(name));
+                let lost = lost.map(Name::as_str).collect::<Vec<_>>().join(", ");
+                if lost.is_empty() {
+                    return None;
+                }
+                if matcher
+                    .iter()
+                    .any(|name| (self.exists)(name) && !is_removed(name))
+                {
+                    matcher.retain(|name| !is_removed(name));
+                    Some(format!("no longer matches {lost}"))
+                } else {
+                    Some(format!("matches nothing without {lost}; edit or remove it"))
+                }
+            }
+            Edit::RemoveChannel(_) => None,
+        }
+    }
+}
+
+impl Referrer for Route {
+    fn follow(&mut self, context: &Context<'_>) -> Option<String> {
+        let effect = context.update_matcher(&mut self.monitors)?;
+        Some(format!("route {} {effect}", self.name))
+    }
+
+    fn bump_version(&mut self) {
+        self.version += 1;
+    }
+}
+
+impl Referrer for Silence {
+    fn follow(&mut self, context: &Context<'_>) -> Option<String> {
+        // A past silence still determines the escalation delays of open incidents.
+        if !matches!(context.edit, Edit::Rename { .. }) && self.is_over(context.now) {
+            return None;
+        }
+        let effect = match context.edit {
+            Edit::Rename { .. } | Edit::Remove(_) => context.update_matcher(&mut self.monitors)?,
+            Edit::RemoveChannel(id) if !self.channels.contains(id) => return None,
+            Edit::RemoveChannel(id) if self.channels == [*id] => {
+                // A new channel has a new ID, so this silence could never match again.
+                self.ended_at = Some(context.now);
+                "ended, because it applied only to this channel".to_owned()
+            }
+            Edit::RemoveChannel(id) => {
+                self.channels.retain(|channel| channel != id);
+                "no longer applies to this channel".to_owned()
+            }
+        };
+        Some(format!("{} {} {effect}", self.kind(), self.name()))
+    }
+}
+
+impl Referrer for StatusPage {
+    fn follow(&mut self, context: &Context<'_>) -> Option<String> {
+        let Edit::Remove(removed) = context.edit else {
+            return None;
+        };
+        let lost = self
+            .entries
+            .iter()
+            .filter_map(|entry| removed.get(&entry.watched));
+        let lost = lost.map(Name::as_str).collect::<Vec<_>>().join(", ");
+        if lost.is_empty() {
+            return None;
+        }
+        self.entries
+            .retain(|entry| !removed.contains_key(&entry.watched));
+        Some(match self.entries.is_empty() {
+            true => format!(
+                "status page {} is empty without {lost}; edit or remove it",
+                self.slug
+            ),
+            false => format!("status page {} no longer shows {lost}", self.slug),
+        })
+    }
+
+    fn bump_version(&mut self) {
+        self.version += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,107 @@
+use super::*;
+use crate::notify::route::RouteDraft;
+use crate::silence::tests::made;
+
+const NOW: Time = Time::from_secs(1_800_000_000);
+
+struct AnyName;
+
+impl RouteNames for AnyName {
+    fn monitor(&self, reference: &str) -> Option<Name> {
+        Name::parse(reference).ok()
+    }
+
+    fn channel(&self, _: &str) -> Option<ChannelId> {
+        Some(channel(1))
+    }
+}
+
+fn channel(number: u8) -> ChannelId {
+    ChannelId::from_bytes([number; 16])
+}
+
+fn names(list: &str) -> Vec<Name> {
+    list.split_whitespace()
+        .map(|name| Name::parse(name).unwrap())
+        .collect()
+}
+
+fn rename(from: &str, to: &str) -> Edit {
+    Edit::Rename {
+        from: names(from).remove(0),
+        to: names(to).remove(0),
+    }
+}
+
+fn remove(list: &str) -> Edit {
+    let ids = (0..).map(|number| MonitorId::from_bytes([number; 16]));
+    Edit::Remove(ids.zip(names(list)).collect())
+}
+
+fn follow(routes: Vec<&Route>, silences: &[Silence], edit: &Edit) -> Updates {
+    let referrers = Referrers {
+        routes,
+        silences,
+        status_pages: Vec::new(),
+        exists: &|name| name.as_str() != "stale",
+    };
+    referrers.follow(edit, NOW)
+}
+
+#[test]
+fn routes_and_silences_follow_edits_and_never_widen() {
+    for (before, edit, after, note) in [
+        ("a b", rename("a", "c"), "c b", ""),
+        ("a stale", rename("a", "stale"), "stale", ""),
+        ("stale", rename("a", "stale"), "stale", ""),
+        ("", rename("a", "c"), "", ""),
+        ("", remove("a"), "", ""),
+        ("a b", remove("a"), "b", "no longer matches a"),
+        ("a", remove("a"), "a", "matches nothing without a"),
+        ("a a", remove("a"), "a a", "matches nothing"),
+        ("a b", remove("a b"), "a b", "matches nothing without a, b"),
+        ("a stale", remove("a"), "a stale", "matches nothing"),
+    ] {
+        let draft = RouteDraft {
+            name: "pager".to_owned(),
+            monitors: before.split_whitespace().map(str::to_owned).collect(),
+            to: vec!["phone".to_owned()],
+            ..RouteDraft::default()
+        };
+        let route = draft.check(&AnyName).unwrap();
+        let mut silence = made("for=1h", NOW).unwrap();
+        silence.monitors = names(before);
+
+        let updates = follow(vec![&route], std::slice::from_ref(&silence), &edit);
+
+        let updated = updates.routes.first().unwrap_or(&route);
+        assert_eq!(updated.monitors, names(after), "{before}: {edit:?}");
+        assert_eq!(updated.version, u64::from(before != after));
+        assert_eq!(
+            updates.silences.first().unwrap_or(&silence).monitors,
+            names(after)
+        );
+        assert_eq!(updates.notes.len(), if note.is_empty() { 0 } else { 2 });
+        assert!(
+            updates.notes.iter().all(|text| text.contains(note)),
+            "{updates:?}"
+        );
+    }
+}
+
+#[test]
+fn a_silence_ends_with_its_last_channel() {
+    let silences =
+        [vec![], vec![channel(1), channel(2)], vec![channel(1)]].map(|channels| Silence {
+            channels,
+            ..made("for=1h", NOW).unwrap()
+        });
+    let updates = follow(Vec::new(), &silences, &Edit::RemoveChannel(channel(1)));
+    let [narrowed, ended] = &updates.silences[..] else {
+        panic!("{updates:?}");
+    };
+    assert_eq!(narrowed.channels, [channel(2)]);
+    assert!(!narrowed.is_over(NOW));
+    assert_eq!(ended.channels, [channel(1)]);
+    assert!(ended.is_over(NOW));
+}
