@@ -41,6 +41,7 @@ pub mod status_page;
 pub mod storage;
 pub mod text;
 pub mod time;
+pub mod time_input;
 pub mod uptime;
 pub mod vote;
 pub mod warning;

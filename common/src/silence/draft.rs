@@ -15,6 +15,7 @@ use crate::name::{Name, composed_values};
 use crate::notify::route::{self, RouteNames};
 use crate::problem::Problems;
 use crate::time::Time;
+use crate::time_input::TimeInput;
 
 /// How long a silence may hold without a break: one that is forgotten must end.
 const LONGEST: Duration = Duration::from_hours(30 * 24);
@@ -122,6 +123,24 @@ impl SilenceDraft {
     fn schedule(&self, now: Time) -> Result<Schedule, Problems> {
         let mut problems = self.contradictions();
         let zone = self.zone(&mut problems);
+        self.schedule_in(zone, problems, now)
+    }
+
+    /// The schedule in `zone` instead of `time_zone`. A client uses this to convert a one-time
+    /// window if its time zone has no IANA name.
+    ///
+    /// # Errors
+    /// Everything that is wrong with the schedule.
+    pub fn schedule_in_zone(&self, zone: TimeZone, now: Time) -> Result<Schedule, Problems> {
+        self.schedule_in(zone, self.contradictions(), now)
+    }
+
+    fn schedule_in(
+        &self,
+        zone: TimeZone,
+        mut problems: Problems,
+        now: Time,
+    ) -> Result<Schedule, Problems> {
         let at = local("at", &self.at, &zone, &mut problems);
         let until = local("until", &self.until, &zone, &mut problems);
         let clock =
@@ -308,22 +327,15 @@ fn local(field: &str, given: &str, zone: &TimeZone, problems: &mut Problems) -> 
         return None;
     }
     let text = given.split_whitespace().collect::<Vec<_>>().join(" ");
-    let with_offset = text.parse().map(|stamp| zone.to_datetime(stamp));
-    let full = with_offset
-        .or_else(|_| text.parse())
-        .or_else(|_| DateTime::strptime("%Y-%m-%d %H:%M", &text));
-    let time = || {
-        ["%H:%M", "%H:%M:%S"]
-            .iter()
-            .find_map(|form| civil::Time::strptime(form, &text).ok())
+    let dated = |full: DateTime| Local {
+        date: Some(full.date()),
+        time: full.time(),
     };
-    let read = match full {
-        Ok(full) => Some(Local {
-            date: Some(full.date()),
-            time: full.time(),
-        }),
-        Err(_) => time().map(|time| Local { date: None, time }),
-    };
+    let read = TimeInput::parse(&text).ok().map(|input| match input {
+        TimeInput::Instant(instant) => dated(zone.to_datetime(instant)),
+        TimeInput::Civil(full) => dated(full),
+        TimeInput::TimeOfDay(time) => Local { date: None, time },
+    });
     if read.is_none() {
         problems.add(
             field,

@@ -1,14 +1,14 @@
 //! `vigilmon audit`
 
-use std::time::Duration;
-
 use clap::Args;
+use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::format;
+use crate::moment::Moment;
 use crate::output::{self, Format};
 use crate::pages;
 
@@ -20,9 +20,10 @@ const MAX: usize = 10_000;
 /// Which part of the audit log.
 #[derive(Args, Debug)]
 pub(crate) struct AuditArgs {
-    /// Show all entries from this period, such as 24h [default: the last 50 entries]
-    #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
-    since: Option<Duration>,
+    /// Show all entries from this period, such as 24h, or since this date and time (in UTC unless it
+    /// includes an offset) [default: the last 50 entries]
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
+    since: Option<Moment>,
 }
 
 /// Does it; the exit code.
@@ -30,7 +31,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
     let wanted = if args.since.is_some() { MAX } else { SHOWN };
     let since = args
         .since
-        .map(|age| vigilmon_proto::convert::timestamp(format::now() - age));
+        .map(|since| vigilmon_proto::convert::timestamp(since.time(&TimeZone::UTC)));
     let part = pages::up_to(wanted, String::new(), async |wanted, page_token| {
         let request = v1::ListAuditEntriesRequest {
             since,

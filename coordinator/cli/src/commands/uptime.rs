@@ -1,19 +1,17 @@
 //! `vigilmon uptime`
 
-use std::time::Duration;
-
 use clap::Args;
-use jiff::civil::DateTime;
+use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
-use vigilmon_common::duration;
-use vigilmon_common::time::Time;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::format;
+use crate::local_zone;
+use crate::moment::Moment;
 use crate::output::{self, Format, Output};
 use crate::pages;
 
@@ -32,11 +30,13 @@ const FIELDS: [&str; 8] = [
 /// Report the uptime of monitors and heartbeats
 ///
 /// Downtime is the duration of global incidents. Time that was not observed counts as neither up
-/// nor down. Dates are in UTC unless they include an offset. A date without a time means midnight.
+/// nor down. Dates are in UTC unless they include an offset or you specify --tz. A date without a
+/// time means midnight.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
     vigilmon uptime\n  \
     vigilmon uptime api shop --since 7d\n  \
+    vigilmon uptime --since '2026-11-01 08:00' --tz Europe/Berlin\n  \
     vigilmon uptime --since 2026-11-01 --until 2026-12-01 -o csv")]
 pub(crate) struct UptimeArgs {
     /// Monitors and heartbeats to report on [default: all]
@@ -44,57 +44,35 @@ pub(crate) struct UptimeArgs {
     names: Vec<String>,
     /// Start of the period: a date, such as 2026-11-01 or '2026-11-01 08:00', or a duration before
     /// now, such as 7d [default: 30 days before --until]
-    #[arg(long, value_name = "DATE", value_parser = moment)]
+    #[arg(long, value_name = "DATE", value_parser = Moment::parse)]
     since: Option<Moment>,
     /// End of the period, in the same format as --since [default: now]
-    #[arg(long, value_name = "DATE", value_parser = moment)]
+    #[arg(long, value_name = "DATE", value_parser = Moment::parse)]
     until: Option<Moment>,
+    /// Time zone of the table and of dates without an offset: an IANA name, such as Europe/Berlin,
+    /// or `local` [default: UTC]
+    #[arg(long, value_name = "ZONE")]
+    tz: Option<String>,
 }
 
-/// A time as people give it.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Moment {
-    Ago(Duration),
-    At(Time),
-}
-
-impl Moment {
-    fn time(self) -> Time {
-        match self {
-            Self::Ago(age) => format::now() - age,
-            Self::At(time) => time,
-        }
+fn time_zone(name: Option<&str>) -> Result<TimeZone, Failure> {
+    match name.map(str::trim) {
+        None => Ok(TimeZone::UTC),
+        Some(local_zone::LOCAL) => local_zone::get(),
+        Some(name) => TimeZone::get(name).map_err(|_| {
+            let message = format!("--tz: `{name}` is not a valid IANA time zone");
+            Failure::usage(
+                message,
+                "use a name such as Europe/Berlin or UTC, or `local`",
+            )
+        }),
     }
-}
-
-fn moment(text: &str) -> Result<Moment, String> {
-    let text = text.trim();
-    if let Ok(age) = duration::parse(text) {
-        return Ok(Moment::Ago(age));
-    }
-    if let Ok(time) = Time::parse_rfc3339(text) {
-        return Ok(Moment::At(time));
-    }
-    let local: Option<DateTime> = text.parse().ok();
-    let at = local.and_then(|local| local.to_zoned(TimeZone::UTC).ok());
-    let at = at.map(|at| Moment::At(Time::from_millis(at.timestamp().as_millisecond())));
-    at.ok_or_else(|| {
-        let is_date = text.get(4..5) == Some("-") && text.len() >= "2026-11-01".len();
-        let cause = if is_date {
-            "this date or time does not exist; "
-        } else {
-            ""
-        };
-        format!(
-            "{cause}use a date such as 2026-11-01 or '2026-11-01 08:00', or a duration in days, \
-             hours, minutes or seconds, such as 30d"
-        )
-    })
 }
 
 /// Does it; the exit code.
 pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> Result<u8, Failure> {
-    let time = |moment: Option<Moment>| moment.map(|moment| timestamp(moment.time()));
+    let zone = time_zone(args.tz.as_deref())?;
+    let time = |moment: Option<Moment>| moment.map(|moment| timestamp(moment.time(&zone)));
     let wanted = v1::GetUptimeRequest {
         project: client.project.clone(),
         refs: args.names.clone(),
@@ -122,11 +100,21 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
                 "DOWNTIME",
                 "OUTAGES",
                 "OBSERVED",
-                "SINCE (UTC)",
+                &format!(
+                    "SINCE ({})",
+                    local_zone::name_of(&zone).unwrap_or(local_zone::LOCAL)
+                ),
             ],
-            all.iter().map(row).collect(),
+            all.iter().map(|uptime| row(uptime, &zone)).collect(),
         ),
         Some(format) => output::data(format, &values().into()),
+    }
+    let lacks_offset = |moment: Option<Moment>| matches!(moment, Some(Moment::Civil(_)));
+    let assumes_utc = args.tz.is_none() && (lacks_offset(args.since) || lacks_offset(args.until));
+    if assumes_utc && local_zone::differs_from_utc() {
+        output::note(
+            "hint: dates without an offset are in UTC; add `--tz local` to use local time",
+        );
     }
     Ok(exit::DONE)
 }
@@ -144,7 +132,7 @@ fn to_json(uptime: &v1::Uptime) -> Value {
     })
 }
 
-fn row(uptime: &v1::Uptime) -> [String; 6] {
+fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
     let down = format::span(uptime.down.as_ref()).unwrap_or_default();
     [
         uptime.name.clone(),
@@ -160,7 +148,9 @@ fn row(uptime: &v1::Uptime) -> [String; 6] {
         if uptime.since == uptime.until {
             "-".to_owned()
         } else {
-            format::minute_text(uptime.since.as_ref())
+            let since = Timestamp::from_second(uptime.since.unwrap_or_default().seconds);
+            let since = zone.to_datetime(since.unwrap_or_default());
+            since.strftime("%Y-%m-%d %H:%M").to_string()
         },
     ]
 }
@@ -201,40 +191,23 @@ pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::time::Duration;
 
-    #[test]
-    fn a_date_is_read_as_people_write_it() {
-        let at = |text: &str| match moment(text) {
-            Ok(Moment::At(time)) => time.to_rfc3339(),
-            other => format!("{other:?}"),
-        };
-        assert_eq!(at("2026-11-01"), "2026-11-01T00:00:00.000Z");
-        assert_eq!(at(" 2026-11-01 08:00 "), "2026-11-01T08:00:00.000Z");
-        assert_eq!(at("2026-11-01T08:00:30"), "2026-11-01T08:00:30.000Z");
-        assert_eq!(at("2026-11-01T08:00:00+01:00"), "2026-11-01T07:00:00.000Z");
-        assert_eq!(at("2026-11-01T08:00:00Z"), "2026-11-01T08:00:00.000Z");
-        let age = Duration::from_hours(30 * 24);
-        assert_eq!(moment("30d"), Ok(Moment::Ago(age)));
-        for bad in ["", "yesterday", "2026-13-01", "01.11.2026", "30"] {
-            let refused = moment(bad).unwrap_err();
-            assert!(refused.contains("2026-11-01 08:00"), "{bad}: {refused}");
-        }
-        let refused = moment("2026-11-31").unwrap_err();
-        assert!(
-            refused.starts_with("this date or time does not exist"),
-            "{refused}"
-        );
-    }
+    use vigilmon_common::time::Time;
+
+    use super::*;
 
     #[test]
     fn a_span_before_the_monitor_was_added_has_no_begin() {
         let since = |length: Duration| {
-            let [.., since] = row(&v1::Uptime {
-                since: Some(timestamp(Time::EPOCH + Duration::from_hours(1))),
-                until: Some(timestamp(Time::EPOCH + Duration::from_hours(1) + length)),
-                ..v1::Uptime::default()
-            });
+            let [.., since] = row(
+                &v1::Uptime {
+                    since: Some(timestamp(Time::EPOCH + Duration::from_hours(1))),
+                    until: Some(timestamp(Time::EPOCH + Duration::from_hours(1) + length)),
+                    ..v1::Uptime::default()
+                },
+                &TimeZone::UTC,
+            );
             since
         };
         assert_eq!(since(Duration::ZERO), "-");
