@@ -22,18 +22,24 @@ use vigilmon_proto::v1;
 
 use crate::context::{self, header_value, secret};
 use crate::failure::{Failure, exit};
-use crate::{logo, pem};
+use crate::{local_zone, logo, pem};
 
+mod edit;
+mod empty;
+mod entries;
 mod errors;
 mod help;
+mod removed;
 
+pub(crate) use edit::Edited;
+pub(crate) use empty::non_empty;
 pub(crate) use errors::FlagErrors;
 
 /// Longest body file.
 const BODY_MAX: usize = 1024 * 1024;
 
 /// A message that flags make.
-pub(crate) trait FromFlags: Default + 'static {
+pub(crate) trait FromFlags: Clone + Default + 'static {
     /// The tables whose keys have the flags, in the order of the help; those of kinds follow.
     const TABLES: &'static [&'static Table<Self>];
     /// Where the message lies in the one that an update mask is for.
@@ -83,11 +89,13 @@ pub(crate) enum EmptyText {
 }
 
 /// A message, and the paths of the update mask that name what was given.
-pub(crate) struct ParsedFlags<M> {
+pub(crate) struct ParsedFlags<M: 'static> {
     pub(crate) message: M,
     pub(crate) mask: Vec<String>,
     /// What cannot be read, and is left out of the message.
     pub(crate) errors: FlagErrors,
+    /// The `--add-X` and `--remove-X` flags, which depend on the stored lists.
+    changes: Vec<entries::ListChange<M>>,
 }
 
 impl<M> std::fmt::Debug for Flags<M> {
@@ -99,12 +107,15 @@ impl<M> std::fmt::Debug for Flags<M> {
 
 impl<M: FromFlags> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
-        // An edit keeps the stored value of a flag that is omitted, so defaults do not apply.
-        let with_defaults = command.get_name() != "edit";
-        command.args(flags::<M>().map(|(key, flag)| {
-            arg(key, flag)
-                .help(help::text(key, flag, with_defaults))
-                .help_heading(Resettable::from(help::heading::<M>(flag).map(Str::from)))
+        let is_edit = command.get_name() == "edit";
+        command.args(flags::<M>().flat_map(|(key, flag)| {
+            let mut args = vec![arg(key, flag).help(help::text(key, flag, is_edit))];
+            if is_edit && entries::list_path(key).is_some() {
+                args.extend(entries::args(key, flag));
+            }
+            let heading = help::heading::<M>(flag).map(Str::from);
+            args.into_iter()
+                .map(move |arg| arg.help_heading(Resettable::from(heading.clone())))
         }))
     }
 
@@ -261,7 +272,7 @@ impl<M: FromFlags> Flags<M> {
 
     /// Whether something was given that sets a field of a kind.
     pub(crate) fn is_about_a_kind(&self) -> bool {
-        let mut given = flags::<M>().filter(|(_, flag)| self.has(flag.id()));
+        let mut given = flags::<M>().filter(|(_, flag)| self.specified_as(flag).is_some());
         given.any(|(_, flag)| kinds::<M>().any(|kind| kind.key(flag.id()).is_some()))
     }
 
@@ -278,12 +289,16 @@ impl<M: FromFlags> Flags<M> {
             message,
             mask: Vec::new(),
             errors: FlagErrors::default(),
+            changes: Vec::new(),
         };
-        for (key, flag) in flags::<M>().filter(|(_, flag)| self.has(flag.id())) {
+        for (key, flag) in flags::<M>() {
+            let Some(name) = self.specified_as(flag) else {
+                continue;
+            };
             let mut having = kinds::<M>().filter(|one| one.key(flag.id()).is_some());
             let key = match (&kind, having.next()) {
                 (Some(kind), Some(other)) => kind.key(flag.id()).ok_or_else(|| {
-                    let message = format!("{}: not an option of {}", flag.name(), kind.table.what);
+                    let message = format!("{name}: not an option of {}", kind.table.what);
                     let having = std::iter::once(other).chain(having);
                     let having: Vec<String> = having.map(|one| format!("--{}", one.name)).collect();
                     let hint = format!("remove it; it applies only to {}", having.join(", "));
@@ -292,8 +307,13 @@ impl<M: FromFlags> Flags<M> {
                 // It is about every kind, or nobody said which one is meant.
                 (_, None) | (None, Some(_)) => Ok(key),
             };
-            if let Some(key) = parsed.errors.note(key) {
-                self.read_one(key, flag, empty, &mut parsed);
+            match parsed.errors.note(key) {
+                Some(key) if self.has(flag.id()) => self.read_one(key, flag, empty, &mut parsed),
+                Some(key) => {
+                    let change = self.list_change(key, flag, &mut parsed.errors);
+                    parsed.changes.push(change);
+                }
+                None => {}
             }
         }
         parsed
@@ -338,7 +358,7 @@ impl<M: FromFlags> Flags<M> {
             ValueType::Texts(field) | ValueType::Names(field) | ValueType::Events(field) => {
                 parsed.set(field, Ok(list()));
             }
-            ValueType::Labels(field) => parsed.set(field, labels(&all())),
+            ValueType::Labels(field) => parsed.set(field, label_map(&all())),
             ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
                 parsed.set(field, each(&all(), |text| header(name, text)));
             }
@@ -346,6 +366,20 @@ impl<M: FromFlags> Flags<M> {
             // None of them has a flag: those of a map are flags of their own.
             ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) => {}
         }
+    }
+
+    /// The values of a flag as they were typed. Empty if the command has no such flag.
+    fn raw(&self, id: &str) -> Vec<String> {
+        let values = self
+            .matches
+            .try_get_raw(id)
+            .ok()
+            .flatten()
+            .into_iter()
+            .flatten();
+        values
+            .map(|text| text.to_string_lossy().into_owned())
+            .collect()
     }
 
     fn one<T: Any + Clone + Default + Send + Sync>(&self, id: &str) -> T {
@@ -383,14 +417,39 @@ fn time_zone(flag: &str, given: String) -> Result<String, Failure> {
         let hint = "use a time zone such as Europe/Berlin or UTC";
         return Err(Failure::usage(format!("{flag}: must not be empty"), hint));
     }
+    if given == local_zone::LOCAL {
+        return local_zone::name();
+    }
     Ok(given)
 }
 
-/// Labels of the form key=value.
+/// Labels of the form key=value. An empty string is an error, because a filter would select more
+/// without it.
 pub(crate) fn labels(given: &[String]) -> Result<HashMap<String, String>, Failure> {
-    each(given, |text| {
+    if given.iter().any(String::is_empty) {
+        return Err(empty::error("--label"));
+    }
+    label_map(given)
+}
+
+/// Like [`labels`], but skips empty strings.
+fn label_map(given: &[String]) -> Result<HashMap<String, String>, Failure> {
+    let pairs: Vec<(String, String)> = each(given, |text| {
         value::label(text).map_err(unreadable("--label", exit::USAGE))
-    })
+    })?;
+    let mut labels = HashMap::new();
+    for (key, value) in pairs {
+        let previous = labels.insert(key.clone(), value.clone());
+        if let Some(previous) = previous.filter(|previous| *previous != value) {
+            let message =
+                format!("--label: `{key}` is specified twice, as `{previous}` and `{value}`");
+            return Err(Failure::usage(
+                message,
+                "specify each label only once; a label has one value",
+            ));
+        }
+    }
+    Ok(labels)
 }
 
 /// What each of them is, or all that is wrong with them; an empty one is none.

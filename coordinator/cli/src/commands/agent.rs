@@ -34,7 +34,7 @@ pub(crate) enum AgentCommand {
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
     /// List only agents in this region
-    #[arg(long, value_name = "REGION")]
+    #[arg(long, value_name = "REGION", value_parser = crate::flags::non_empty)]
     region: Option<String>,
 }
 

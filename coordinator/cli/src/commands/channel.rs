@@ -188,6 +188,10 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         output::lines(&[format!("secret (shown only once): {fresh}")]);
     }
     output::note(&reached);
+    args.flags.warn_of_empty_values();
+    if args.flags.has("secret") && !args.flags.has("webhook") {
+        output::note("warning: ignored --secret, which applies only to --webhook");
+    }
     Ok(exit::DONE)
 }
 

@@ -16,14 +16,14 @@ pub(crate) enum DemoCommand {
     /// Make the demo site fail, for all regions or for one
     Break {
         /// Break the site only for this region [default: all regions]
-        #[arg(long, value_name = "REGION")]
+        #[arg(long, value_name = "REGION", value_parser = crate::flags::non_empty)]
         region: Option<String>,
     },
     /// Fix the demo site
     #[command(visible_alias = "mend")]
     Fix {
         /// Fix the site only for this region [default: all regions]
-        #[arg(long, value_name = "REGION")]
+        #[arg(long, value_name = "REGION", value_parser = crate::flags::non_empty)]
         region: Option<String>,
     },
 }

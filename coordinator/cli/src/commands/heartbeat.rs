@@ -5,16 +5,19 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::duration;
+use vigilmon_common::heartbeat::TIME_ZONE_DEFAULT;
 use vigilmon_common::name::Name;
 use vigilmon_proto::v1;
+use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
 use super::selection::Selection;
 use super::unheard::done_with_warning;
 use super::{done, other_kind, shell_word};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::flags::{EmptyText, Flags};
+use crate::flags::{Edited, EmptyText, Flags, non_empty};
 use crate::format;
+use crate::local_zone;
 use crate::output::{self, Format};
 use crate::pages;
 
@@ -38,8 +41,9 @@ pub(crate) enum HeartbeatCommand {
     Show(ShowArgs),
     /// Edit a heartbeat
     ///
-    /// Settings that you do not specify are unchanged. A list replaces the existing list, and an
-    /// empty string ('') clears it.
+    /// Settings that you do not specify are unchanged, and an empty string ('') clears a setting. A
+    /// list flag replaces the whole list, and each removed entry is printed. To change single
+    /// entries, prefix any list flag with add- or remove-, as in --add-label or --remove-notify.
     Edit(EditArgs),
     /// Pause alerts for a heartbeat (pings are still recorded)
     Pause(Named),
@@ -107,7 +111,7 @@ pub(crate) struct EditArgs {
     /// Heartbeat name or ID
     name: String,
     /// New name for the heartbeat
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = non_empty)]
     rename: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::HeartbeatSpec>,
@@ -284,19 +288,29 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
             "hint: run `vigilmon heartbeat show {name} --snippets` for ping examples"
         ));
     }
+    args.flags.warn_of_empty_values();
+    warn_of_utc(&args.flags, &made);
     Ok(exit::DONE)
 }
 
+/// Cron runs jobs in local time, whereas `--cron` defaults to UTC.
+fn warn_of_utc(flags: &Flags<v1::HeartbeatSpec>, saved: &v1::Heartbeat) {
+    let schedule = saved.spec.as_ref().and_then(|spec| spec.schedule.as_ref());
+    let is_utc =
+        matches!(schedule, Some(Schedule::Cron(cron)) if cron.time_zone == TIME_ZONE_DEFAULT);
+    if is_utc && flags.has("cron") && !flags.has("tz") && local_zone::differs_from_utc() {
+        output::note("warning: the schedule is in UTC, which is not your local time zone");
+        output::note(&format!(
+            "hint: if the job runs in local time, run `vigilmon heartbeat edit {} --tz local`",
+            shell_word(&saved.name)
+        ));
+    }
+}
+
 async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    args.flags
+        .require_change("heartbeat", args.rename.is_some())?;
     let parsed = args.flags.read(Default::default(), EmptyText::Clears);
-    let mut paths = parsed.mask;
-    if args.rename.is_some() {
-        paths.push("name".to_owned());
-    }
-    if paths.is_empty() {
-        let hint = "run `vigilmon heartbeat edit --help` to list the flags";
-        return Err(Failure::usage("no changes specified", hint));
-    }
     if !parsed.errors.is_empty() {
         // What the coordinator finds wrong with the others depends on what is stored.
         let mut heartbeat = client.heartbeat(&args.name).await?;
@@ -310,18 +324,28 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         }
         return Err(edited.errors.with(alone(heartbeat), client).await);
     }
-    let request = v1::UpdateHeartbeatRequest {
-        project: client.project.clone(),
-        r#ref: args.name.clone(),
-        heartbeat: Some(v1::Heartbeat {
-            name: args.rename.clone().unwrap_or_default(),
-            spec: Some(parsed.message),
-            ..Default::default()
-        }),
-        update_mask: Some(prost_types::FieldMask { paths }),
+    let settings = |heartbeat: &v1::Heartbeat| heartbeat.spec.clone().unwrap_or_default();
+    let get = async || client.heartbeat(&args.name).await;
+    let update = async |stored: v1::Heartbeat, spec: v1::HeartbeatSpec, mut paths: Vec<String>| {
+        paths.extend(args.rename.as_ref().map(|_| "name".to_owned()));
+        let request = v1::UpdateHeartbeatRequest {
+            project: client.project.clone(),
+            r#ref: stored.id,
+            heartbeat: Some(v1::Heartbeat {
+                name: args.rename.clone().unwrap_or_default(),
+                etag: stored.etag,
+                spec: Some(spec),
+                ..Default::default()
+            }),
+            update_mask: Some(prost_types::FieldMask { paths }),
+        };
+        Ok(client
+            .heartbeats()
+            .update_heartbeat(request)
+            .await?
+            .into_inner())
     };
-    let saved = client.heartbeats().update_heartbeat(request).await?;
-    let saved = saved.into_inner();
+    let Edited { saved, notes } = args.flags.save(parsed, settings, get, update).await?;
     let expected = show::expected(&saved.spec.clone().unwrap_or_default());
     let text = format!("saved {}: {expected}", saved.name);
     let code = done_with_warning(format, &text, show::json(&saved), saved.unheard.as_ref());
@@ -331,6 +355,8 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
             .iter()
             .for_each(|line| output::note(line));
     }
+    notes.print();
+    warn_of_utc(&args.flags, &saved);
     urls::renamed(&saved);
     Ok(code)
 }

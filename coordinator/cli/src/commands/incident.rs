@@ -50,7 +50,7 @@ pub(crate) struct ListArgs {
     #[arg(long)]
     open: bool,
     /// List only incidents of this monitor (name or ID)
-    #[arg(long, value_name = "MONITOR")]
+    #[arg(long, value_name = "MONITOR", value_parser = crate::flags::non_empty)]
     monitor: Option<String>,
 }
 

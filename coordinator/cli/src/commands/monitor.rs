@@ -1,9 +1,9 @@
 //! `vigilmon monitor …`
 
 use clap::{ArgGroup, Args, Subcommand};
+use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use tonic::Code;
-use vigilmon_common::duration;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
@@ -16,8 +16,9 @@ use super::unheard::done_with_warning;
 use super::{done, other_kind};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::flags::{EmptyText, Flags, ParsedFlags, of_kind};
+use crate::flags::{Edited, EmptyText, Flags, ParsedFlags, non_empty, of_kind};
 use crate::format;
+use crate::moment::Moment;
 use crate::output::{self, Format};
 use crate::pages;
 
@@ -28,6 +29,15 @@ mod show;
 const RESULTS_SHOWN: u32 = 50;
 /// Most results of one call.
 const RESULTS_MAX: i64 = 10_000;
+/// Flags that `monitor check` accepts, but that have no effect on a single check.
+const SAVED_ONLY: [&str; 6] = [
+    "failures",
+    "successes",
+    "regional-after",
+    "severity",
+    "label",
+    "notify",
+];
 
 /// What is done with monitors.
 #[derive(Debug, Subcommand)]
@@ -49,11 +59,13 @@ pub(crate) enum MonitorCommand {
     Show(Named),
     /// Edit a monitor
     ///
-    /// Settings that you do not specify are unchanged. An empty string, as in --json '', clears a
-    /// list.
+    /// Settings that you do not specify are unchanged, and an empty string ('') clears a setting. A
+    /// list flag replaces the whole list, and each removed entry is printed. To change single
+    /// entries, prefix any list flag with add- or remove-, as in --add-label or --remove-contains.
     #[command(after_help = "Examples:\n  \
         vigilmon monitor edit api --every 1m --timeout 5s\n  \
         vigilmon monitor edit api --quorum all --failures 3\n  \
+        vigilmon monitor edit api --add-label owner=ops --remove-header X-Trace\n  \
         vigilmon monitor edit api --rename public-api")]
     Edit(EditArgs),
     /// Pause the checks of a monitor
@@ -126,7 +138,7 @@ pub(crate) struct EditArgs {
     /// Monitor name or ID
     name: String,
     /// New name for the monitor
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = non_empty)]
     rename: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::MonitorSpec>,
@@ -149,11 +161,12 @@ pub(crate) struct ResultsArgs {
     /// Monitor name or ID
     name: String,
     /// List only results from this region
-    #[arg(long, value_name = "REGION")]
+    #[arg(long, value_name = "REGION", value_parser = non_empty)]
     region: Option<String>,
-    /// List only results from this period, such as 1h
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
-    since: Option<std::time::Duration>,
+    /// List only results from this period, such as 1h, or since this date and time (in UTC unless
+    /// it includes an offset)
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
+    since: Option<Moment>,
     /// Maximum number of results [default: 50, or 10000 with --since]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=RESULTS_MAX))]
     limit: Option<u32>,
@@ -221,7 +234,7 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
             );
             Ok(exit::DONE)
         }
-        MonitorCommand::Edit(args) => edit(args, client, format).await,
+        MonitorCommand::Edit(args) => Box::pin(edit(args, client, format)).await,
         MonitorCommand::Pause(args) => {
             let request = v1::PauseMonitorRequest {
                 project: client.project.clone(),
@@ -250,7 +263,16 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
             ))
         }
         MonitorCommand::Remove(args) => remove(args, client, format).await,
-        MonitorCommand::Check(args) => check::run(args, client, format).await,
+        MonitorCommand::Check(args) => {
+            let code = check::run(args, client, format).await?;
+            args.flags.warn_of_empty_values();
+            for flag in SAVED_ONLY.iter().filter(|flag| args.flags.has(flag)) {
+                output::note(&format!(
+                    "warning: ignored --{flag}, which applies only to a saved monitor"
+                ));
+            }
+            Ok(code)
+        }
         MonitorCommand::Results(args) => results(args, client, format).await,
     }
 }
@@ -312,6 +334,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         spec.regions.join(", ")
     );
     let code = done_with_warning(format, &text, show::json(&made), made.unheard.as_ref());
+    args.flags.warn_of_empty_values();
     warn(&made);
     Ok(code)
 }
@@ -334,6 +357,8 @@ fn warn(monitor: &v1::Monitor) {
 }
 
 async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    args.flags
+        .require_change("monitor", args.rename.is_some())?;
     let spec = match args.flags.kind() {
         // Which field `--max-latency` sets, the monitor's kind says.
         None if args.flags.is_about_a_kind() => {
@@ -346,31 +371,31 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         Some(_) | None => v1::MonitorSpec::default(),
     };
     let parsed = args.flags.read(spec, EmptyText::Clears);
-    let (spec, mut paths) = parsed.errors.or((parsed.message, parsed.mask))?;
-    if args.rename.is_some() {
-        paths.push("name".to_owned());
-    }
-    if paths.is_empty() {
-        let hint = "run `vigilmon monitor edit --help` to list the flags";
-        return Err(Failure::usage("no changes specified", hint));
-    }
-    let request = v1::UpdateMonitorRequest {
-        project: client.project.clone(),
-        r#ref: args.name.clone(),
-        monitor: Some(v1::Monitor {
-            name: args.rename.clone().unwrap_or_default(),
-            spec: Some(spec),
-            ..Default::default()
-        }),
-        update_mask: Some(prost_types::FieldMask { paths }),
+    let settings = |monitor: &v1::Monitor| monitor.spec.clone().unwrap_or_default();
+    let get = async || client.monitor(&args.name).await;
+    let update = async |stored: v1::Monitor, spec: v1::MonitorSpec, mut paths: Vec<String>| {
+        paths.extend(args.rename.as_ref().map(|_| "name".to_owned()));
+        let request = v1::UpdateMonitorRequest {
+            project: client.project.clone(),
+            r#ref: stored.id,
+            monitor: Some(v1::Monitor {
+                name: args.rename.clone().unwrap_or_default(),
+                etag: stored.etag,
+                spec: Some(spec),
+                ..Default::default()
+            }),
+            update_mask: Some(prost_types::FieldMask { paths }),
+        };
+        Ok(client
+            .monitors()
+            .update_monitor(request)
+            .await?
+            .into_inner())
     };
-    let saved = client
-        .monitors()
-        .update_monitor(request)
-        .await?
-        .into_inner();
+    let Edited { saved, notes } = args.flags.save(parsed, settings, get, update).await?;
     let text = format!("saved {}", saved.name);
     let code = done_with_warning(format, &text, show::json(&saved), saved.unheard.as_ref());
+    notes.print();
     warn(&saved);
     Ok(code)
 }
@@ -462,7 +487,9 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         (None, None) => RESULTS_SHOWN as usize,
     };
     // Without a time the last ones are wanted, however old; the API's own default is an hour.
-    let since = args.since.map_or(Time::EPOCH, |age| format::now() - age);
+    let since = args
+        .since
+        .map_or(Time::EPOCH, |since| since.time(&TimeZone::UTC));
     let since = Some(vigilmon_proto::convert::timestamp(since));
     let part = pages::up_to(wanted, args.cursor.clone(), async |wanted, page_token| {
         let request = v1::ListResultsRequest {

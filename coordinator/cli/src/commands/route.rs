@@ -2,12 +2,13 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use vigilmon_proto::keys::MATCH;
 use vigilmon_proto::v1;
 
 use super::unheard::done_with_warning;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::flags::{EmptyText, Flags};
+use crate::flags::{Edited, EmptyText, Flags, non_empty};
 use crate::output::{self, Format};
 use crate::pages;
 
@@ -36,7 +37,9 @@ pub(crate) enum RouteCommand {
     Show(Named),
     /// Edit a route
     ///
-    /// Settings that you do not specify are unchanged. An empty string ('') clears a setting.
+    /// Settings that you do not specify are unchanged, and an empty string ('') clears a setting. A
+    /// list flag replaces the whole list, and each removed entry is printed. To change single
+    /// entries, prefix any list flag with add- or remove-, as in --add-to or --remove-monitor.
     Edit(EditArgs),
     /// Remove a route
     Remove(Named),
@@ -79,7 +82,7 @@ pub(crate) struct EditArgs {
     /// Route name or ID
     name: String,
     /// New name for the route
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = non_empty)]
     rename: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::Route>,
@@ -106,11 +109,7 @@ pub(crate) async fn run(
             Ok(exit::DONE)
         }
         RouteCommand::Show(Named { name }) => {
-            let request = v1::GetRouteRequest {
-                project: client.project.clone(),
-                r#ref: name.clone(),
-            };
-            let route = client.routes().get_route(request).await?.into_inner();
+            let route = get(name, client).await?;
             match format {
                 Format::Table => output::lines(&lines(&route)),
                 format => output::data(format, &to_json(&route)),
@@ -139,7 +138,8 @@ pub(crate) async fn run(
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let parsed = args.flags.read(Default::default(), EmptyText::Skipped);
+    let mut parsed = args.flags.read(Default::default(), EmptyText::Skipped);
+    args.flags.reject_empty(&MATCH, &mut parsed.errors);
     let route = v1::Route {
         name: args.name.clone(),
         ..parsed.errors.or(parsed.message)?
@@ -151,32 +151,43 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let made = client.routes().create_route(request).await?.into_inner();
     let text = format!("added {}: {}", made.name, sentence(&made));
     let code = done_with_warning(format, &text, to_json(&made), made.unheard.as_ref());
+    args.flags.warn_of_empty_values();
     matched::warn(&made, client).await;
     Ok(code)
 }
 
 async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    args.flags.require_change("route", args.rename.is_some())?;
     let parsed = args.flags.read(Default::default(), EmptyText::Skipped);
-    let (mut route, mut paths) = parsed.errors.or((parsed.message, parsed.mask))?;
-    if let Some(name) = &args.rename {
-        route.name.clone_from(name);
-        paths.push("name".to_owned());
-    }
-    if paths.is_empty() {
-        let hint = "run `vigilmon route edit --help` to list the flags";
-        return Err(Failure::usage("no changes specified", hint));
-    }
-    let request = v1::UpdateRouteRequest {
-        project: client.project.clone(),
-        r#ref: args.name.clone(),
-        route: Some(route),
-        update_mask: Some(prost_types::FieldMask { paths }),
+    let get = async || get(&args.name, client).await;
+    let update = async |stored: v1::Route, route: v1::Route, mut paths: Vec<String>| {
+        paths.extend(args.rename.as_ref().map(|_| "name".to_owned()));
+        let request = v1::UpdateRouteRequest {
+            project: client.project.clone(),
+            r#ref: stored.id,
+            route: Some(v1::Route {
+                name: args.rename.clone().unwrap_or_default(),
+                etag: stored.etag,
+                ..route
+            }),
+            update_mask: Some(prost_types::FieldMask { paths }),
+        };
+        Ok(client.routes().update_route(request).await?.into_inner())
     };
-    let saved = client.routes().update_route(request).await?.into_inner();
+    let Edited { saved, notes } = args.flags.save(parsed, Clone::clone, get, update).await?;
     let text = format!("saved {}: {}", saved.name, sentence(&saved));
     let code = done_with_warning(format, &text, to_json(&saved), saved.unheard.as_ref());
+    notes.print();
     matched::warn(&saved, client).await;
     Ok(code)
+}
+
+async fn get(name: &str, client: &Client) -> Result<v1::Route, Failure> {
+    let request = v1::GetRouteRequest {
+        project: client.project.clone(),
+        r#ref: name.to_owned(),
+    };
+    Ok(client.routes().get_route(request).await?.into_inner())
 }
 
 /// All routes.

@@ -8,7 +8,7 @@ use vigilmon_proto::v1;
 use super::done;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::flags::{EmptyText, Flags};
+use crate::flags::{Edited, EmptyText, Flags, non_empty};
 use crate::output::{self, Format};
 use crate::pages;
 
@@ -30,7 +30,9 @@ pub(crate) enum StatusPageCommand {
     Show(Named),
     /// Edit a status page
     ///
-    /// Settings that you do not specify are unchanged. An empty string ('') clears a setting.
+    /// Settings that you do not specify are unchanged, and an empty string ('') clears a setting. A
+    /// list flag replaces the whole list, and each removed entry is printed. To change single
+    /// entries, prefix any list flag with add- or remove-, as in --add-monitors or --remove-monitors.
     Edit(EditArgs),
     /// Remove a status page and its posts
     Remove(Named),
@@ -67,7 +69,7 @@ pub(crate) struct EditArgs {
     #[arg(value_name = "SLUG")]
     name: String,
     /// New name for the page. This changes its URL
-    #[arg(long, value_name = "SLUG")]
+    #[arg(long, value_name = "SLUG", value_parser = non_empty)]
     rename: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::StatusPage>,
@@ -138,19 +140,14 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     if format == Format::Table {
         output::note(&format!("added {}: the page is public", made.name));
     }
+    args.flags.warn_of_empty_values();
     Ok(exit::DONE)
 }
 
 async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    args.flags
+        .require_change("status-page", args.rename.is_some())?;
     let parsed = args.flags.read(Default::default(), EmptyText::Clears);
-    let mut paths = parsed.mask;
-    if args.rename.is_some() {
-        paths.push("name".to_owned());
-    }
-    if paths.is_empty() {
-        let hint = "run `vigilmon status-page edit --help` to list the flags";
-        return Err(Failure::usage("no changes specified", hint));
-    }
     if !parsed.errors.is_empty() {
         // What the coordinator finds wrong with the others depends on what is stored.
         let stored = get(&args.name, client).await?;
@@ -164,19 +161,29 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         }
         return Err(edited.errors.with(alone(edited.message), client).await);
     }
-    let request = v1::UpdateStatusPageRequest {
-        project: client.project.clone(),
-        r#ref: args.name.clone(),
-        status_page: Some(v1::StatusPage {
-            name: args.rename.clone().unwrap_or_default(),
-            ..parsed.message
-        }),
-        update_mask: Some(prost_types::FieldMask { paths }),
+    let get = async || get(&args.name, client).await;
+    let update = async |stored: v1::StatusPage, page: v1::StatusPage, mut paths: Vec<String>| {
+        paths.extend(args.rename.as_ref().map(|_| "name".to_owned()));
+        let request = v1::UpdateStatusPageRequest {
+            project: client.project.clone(),
+            r#ref: stored.id,
+            status_page: Some(v1::StatusPage {
+                name: args.rename.clone().unwrap_or_default(),
+                etag: stored.etag,
+                ..page
+            }),
+            update_mask: Some(prost_types::FieldMask { paths }),
+        };
+        Ok(client
+            .status_pages()
+            .update_status_page(request)
+            .await?
+            .into_inner())
     };
-    let saved = client.status_pages().update_status_page(request).await?;
-    let saved = saved.into_inner();
+    let Edited { saved, notes } = args.flags.save(parsed, Clone::clone, get, update).await?;
     let text = format!("saved {}: {}", saved.name, saved.url);
     done(format, &text, &show::to_json(&saved));
+    notes.print();
     if args.rename.is_some() {
         output::note("warning: links, feeds and badges that use the previous name no longer work");
     }

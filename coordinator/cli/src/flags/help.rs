@@ -2,10 +2,11 @@
 
 use vigilmon_proto::keys::{Flag, Key, ValueType};
 
+use super::entries::list_path;
 use super::{FromFlags, kinds};
 
 /// The flag's description, how to pass several values, and its default.
-pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, with_default: bool) -> String {
+pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, is_edit: bool) -> String {
     let syntax = match &key.value {
         ValueType::Texts(_)
         | ValueType::Labels(_)
@@ -18,7 +19,14 @@ pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, with_default: bool) 
         | ValueType::Events(_) => " (comma-separated)",
         _ => "",
     };
-    match key.documented_default().filter(|_| with_default) {
+    if is_edit && list_path(key).is_some() {
+        return match syntax.strip_suffix(')') {
+            Some(syntax) => format!("{}{syntax}; replaces the list)", flag.help),
+            None => format!("{} (replaces the list)", flag.help),
+        };
+    }
+    // An edit keeps the stored value of a flag that is omitted, so defaults do not apply.
+    match key.documented_default().filter(|_| !is_edit) {
         Some(default) => format!("{}{syntax} [default: {default}]", flag.help),
         None => format!("{}{syntax}", flag.help),
     }

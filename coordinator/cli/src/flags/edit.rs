@@ -1,0 +1,85 @@
+//! The read-modify-write cycle that all `edit` commands share.
+//!
+//! Every update carries the etag of the object that it was computed from. A concurrent edit is
+//! therefore never overwritten, and the report of removed entries is exact.
+
+use tonic::{Code, Status};
+
+use super::{FlagErrors, Flags, FromFlags, ParsedFlags};
+use crate::failure::Failure;
+use crate::output;
+
+/// Each conflict means that another edit succeeded, so this many concurrent edits all succeed.
+const ATTEMPTS_MAX: usize = 32;
+
+/// A saved object, and the notes to print after the command's result.
+pub(crate) struct Edited<O> {
+    pub(crate) saved: O,
+    pub(crate) notes: Notes,
+}
+
+/// What an edit removed or ignored.
+pub(crate) struct Notes(Vec<String>);
+
+impl Notes {
+    /// Prints to stderr in every output format.
+    pub(crate) fn print(&self) {
+        self.0.iter().for_each(|line| output::note(line));
+    }
+}
+
+impl<M: FromFlags> ParsedFlags<M> {
+    /// The message and update mask that apply these flags to `stored`.
+    pub(super) fn update_for(&self, stored: &M) -> Result<(M, Vec<String>), Failure> {
+        let (mut message, mut mask) = (self.message.clone(), self.mask.clone());
+        let mut errors = FlagErrors::default();
+        for change in &self.changes {
+            mask.extend(errors.note(change.apply(stored, &mut message)));
+        }
+        errors.or((message, mask))
+    }
+}
+
+impl<M: FromFlags> Flags<M> {
+    /// Fails if an `edit` command has nothing to change.
+    pub(crate) fn require_change(&self, command: &str, is_renamed: bool) -> Result<(), Failure> {
+        if is_renamed || super::flags::<M>().any(|(_, flag)| self.specified_as(flag).is_some()) {
+            return Ok(());
+        }
+        let hint = format!("run `vigilmon {command} edit --help` to list the flags");
+        Err(Failure::usage("no changes specified", hint))
+    }
+
+    /// Applies `parsed` to the object that `get` returns, and retries after a concurrent edit.
+    /// `update` must send the etag of the object that it is given.
+    pub(crate) async fn save<O>(
+        &self,
+        mut parsed: ParsedFlags<M>,
+        settings: fn(&O) -> M,
+        get: impl AsyncFn() -> Result<O, Failure>,
+        update: impl AsyncFn(O, M, Vec<String>) -> Result<O, Status>,
+    ) -> Result<Edited<O>, Failure> {
+        std::mem::take(&mut parsed.errors).or(())?;
+        let mut attempts = 1;
+        loop {
+            let stored = get().await?;
+            let before = settings(&stored);
+            let (message, mask) = parsed.update_for(&before)?;
+            match update(stored, message, mask).await {
+                Ok(saved) => {
+                    let mut notes = self.empty_entries();
+                    notes.extend(self.removed(&before, &settings(&saved)));
+                    let notes = Notes(notes);
+                    return Ok(Edited { saved, notes });
+                }
+                Err(status) if status.code() == Code::Aborted && attempts < ATTEMPTS_MAX => {
+                    attempts += 1;
+                }
+                Err(status) => return Err(status.into()),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,334 @@
+//! The entries of list settings, and the `--add-X` and `--remove-X` flags that change single entries.
+//!
+//! Entries are handled as the text that the flag accepts. The API returns `…` for a secret and keeps
+//! the stored secret when it receives `…`, so the other entries can be sent back unchanged.
+
+use std::collections::BTreeMap;
+
+use clap::{Arg, ArgAction};
+use vigilmon_common::duration;
+use vigilmon_common::name::is_same;
+use vigilmon_common::status_page::EntryParts;
+use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::keys::text as value;
+use vigilmon_proto::keys::{Flag, Key, ValueType};
+
+use super::{FlagErrors, Flags, FromFlags, header, labels, unreadable};
+use crate::failure::{Failure, exit};
+
+/// The entries to add to and remove from one list.
+pub(super) struct ListChange<M: 'static> {
+    key: &'static Key<M>,
+    flag: &'static Flag,
+    add: Vec<String>,
+    remove: Vec<String>,
+}
+
+/// The update mask path of a list setting, or `None` if the setting is not a list.
+pub(super) fn list_path<M>(key: &Key<M>) -> Option<&'static str> {
+    match &key.value {
+        ValueType::Texts(field)
+        | ValueType::Names(field)
+        | ValueType::Regions(field)
+        | ValueType::Events(field) => Some(field.path),
+        ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => Some(field.path),
+        ValueType::Words(_, field) => Some(field.path),
+        ValueType::Durations(field) => Some(field.path),
+        ValueType::Labels(field) => Some(field.path),
+        ValueType::Steps(field) => Some(field.path),
+        _ => None,
+    }
+}
+
+/// The `--add-X` and `--remove-X` flags of a list. To keep the help short, it lists only those for
+/// labels and request headers.
+pub(super) fn args<M>(key: &Key<M>, flag: &'static Flag) -> [Arg; 2] {
+    let (add_help, remove_help, remove_value) = match key.value {
+        ValueType::Labels(_) => (
+            "Add a label or change its value, and keep the other labels (repeatable)",
+            "Remove a label (repeatable)",
+            "KEY",
+        ),
+        ValueType::RequestHeaders(_) => (
+            "Add a header or change its value, and keep the other headers (repeatable)",
+            "Remove a header (repeatable)",
+            "NAME",
+        ),
+        _ => ("", "", flag.value_name()),
+    };
+    let has_commas = super::arg(key, flag).get_value_delimiter();
+    let is_plural = matches!(key.value, ValueType::Names(_) | ValueType::Regions(_));
+    let singular = flag.id().strip_suffix('s').filter(|_| is_plural);
+    let alias = singular.or(key.also).filter(|alias| *alias != flag.id());
+    let arg = |verb: &str, value_name: &'static str, help: &'static str| {
+        let id = format!("{verb}-{}", flag.id());
+        Arg::new(id.clone())
+            .long(id)
+            .aliases(alias.map(|alias| format!("{verb}-{alias}")))
+            .value_name(value_name)
+            .value_delimiter(has_commas)
+            .action(ArgAction::Append)
+            .conflicts_with(flag.id())
+            .help(help)
+            .hide(help.is_empty())
+    };
+    [
+        arg("add", flag.value_name(), add_help),
+        arg("remove", remove_value, remove_help),
+    ]
+}
+
+/// The entries that are in effect: those of the message, or else those of the default.
+pub(super) fn effective<M: FromFlags>(key: &Key<M>, message: &M) -> Vec<String> {
+    let entries = stored(key, message);
+    // A default such as `all` or `all except system` does not spell out its entries.
+    let default = key.documented_default();
+    match default.filter(|text| *text != "all" && !text.contains(' ')) {
+        Some(default) if entries.is_empty() => default.split(',').map(str::to_owned).collect(),
+        _ => entries,
+    }
+}
+
+/// The entries of a list in a message. An escalation step has one entry per channel.
+fn stored<M>(key: &Key<M>, message: &M) -> Vec<String> {
+    let texts = key.texts(message);
+    if !matches!(key.value, ValueType::Steps(_)) {
+        return texts;
+    }
+    let steps = texts.iter().filter_map(|step| step.split_once('='));
+    steps
+        .flat_map(|(after, to)| {
+            let channels = to.split(", ").filter(|channel| !channel.is_empty());
+            channels.map(move |channel| format!("{after}={channel}"))
+        })
+        .collect()
+}
+
+/// A value as a shell argument on one line. Only the name of a secret header is shown.
+pub(super) fn quoted(entry: &str) -> String {
+    let name = entry
+        .strip_suffix(MASK)
+        .and_then(|it| it.strip_suffix(": "));
+    let entry = name.unwrap_or(entry);
+    if entry
+        .chars()
+        .all(|c| c.is_alphanumeric() || "-_.,:/=@%".contains(c))
+    {
+        return entry.to_owned();
+    }
+    let escape = |c: char| match c {
+        '\'' => r"'\''".to_owned(),
+        c if c.is_control() => c.escape_default().to_string(),
+        c => c.to_string(),
+    };
+    format!("'{}'", entry.chars().map(escape).collect::<String>())
+}
+
+impl<M: FromFlags> Flags<M> {
+    /// The first of `--X`, `--add-X` and `--remove-X` that was specified.
+    pub(super) fn specified_as(&self, flag: &Flag) -> Option<String> {
+        let ids = ["", "add-", "remove-"].map(|verb| format!("{verb}{}", flag.id()));
+        let id = ids.into_iter().find(|id| !self.raw(id).is_empty())?;
+        Some(format!("--{id}"))
+    }
+
+    /// Parses the `--add-X` and `--remove-X` flags of a list.
+    pub(super) fn list_change(
+        &self,
+        key: &'static Key<M>,
+        flag: &'static Flag,
+        errors: &mut FlagErrors,
+    ) -> ListChange<M> {
+        type Parse<M> = fn(&Key<M>, &str, &str) -> Result<Vec<String>, Failure>;
+        let mut read = |verb: &str, parse: Parse<M>| -> Vec<String> {
+            let id = format!("{verb}-{}", flag.id());
+            let name = format!("--{id}");
+            let entries = self.raw(&id).into_iter().map(|text| match text.as_str() {
+                "" => Err(super::empty::error(&name)),
+                text => parse(key, &name, text),
+            });
+            let entries = entries.filter_map(|read| errors.note(read));
+            entries.flatten().collect()
+        };
+        let (add, remove) = (read("add", parse_entry), read("remove", parse_pattern));
+        if matches!(key.value, ValueType::Labels(_)) {
+            errors.note(labels(&add));
+        }
+        ListChange {
+            key,
+            flag,
+            add,
+            remove,
+        }
+    }
+}
+
+/// Converts the value of `--add-X` to entries in the form that the API returns.
+fn parse_entry<M: FromFlags>(key: &Key<M>, flag: &str, text: &str) -> Result<Vec<String>, Failure> {
+    match key.value {
+        ValueType::Labels(_) => {
+            value::label(text).map_err(unreadable(flag, exit::USAGE))?;
+            Ok(vec![text.to_owned()])
+        }
+        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+            let header = header(flag, text)?;
+            let name = header.name.to_ascii_lowercase();
+            Ok(vec![format!("{name}: {}", header.value)])
+        }
+        _ => {
+            let mut message = M::default();
+            if let Some(invalid) = key.read(&[text.to_owned()], &mut message).pop() {
+                return Err(unreadable(flag, exit::USAGE)(invalid));
+            }
+            let entries = stored(key, &message);
+            if entries.is_empty() {
+                return Err(super::empty::error(flag));
+            }
+            Ok(entries)
+        }
+    }
+}
+
+/// Converts the value of `--remove-X`, which is an entry or only its name.
+fn parse_pattern<M: FromFlags>(
+    key: &Key<M>,
+    flag: &str,
+    text: &str,
+) -> Result<Vec<String>, Failure> {
+    match key.value {
+        ValueType::Labels(_) => Ok(vec![text.to_owned()]),
+        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+            Ok(vec![match value::header(text) {
+                Ok(header) if header.value.is_empty() => header.name.to_ascii_lowercase(),
+                Ok(header) => format!("{}: {}", header.name.to_ascii_lowercase(), header.value),
+                Err(_) => text.trim().to_ascii_lowercase(),
+            }])
+        }
+        ValueType::Steps(_) => match duration::parse(text) {
+            Ok(after) => Ok(vec![duration::format(after)]),
+            Err(_) => parse_entry(key, flag, text),
+        },
+        _ => parse_entry(key, flag, text),
+    }
+}
+
+impl<M: FromFlags> ListChange<M> {
+    /// Sets the list in `update` to that of `stored` with this change applied, and returns its path.
+    pub(super) fn apply(&self, stored: &M, update: &mut M) -> Result<String, Failure> {
+        let present = effective(self.key, stored);
+        let default = self.key.documented_default();
+        let (id, name) = (self.flag.id(), self.flag.name());
+        // Adding one entry to a matcher that matches everything would exclude all the others.
+        if let (Some(default), true) = (default, present.is_empty()) {
+            let message =
+                format!("{name} has no entries to change: its default ({default}) applies");
+            let hint = format!("specify the whole list with {name}");
+            return Err(Failure::new(exit::FAILED, message, hint));
+        }
+        let mut errors = FlagErrors::default();
+        for pattern in &self.remove {
+            if !present.iter().any(|entry| self.matches(pattern, entry)) {
+                errors.note::<()>(Err(self.absent(pattern, &present)));
+            }
+        }
+        let mut entries = errors.or(present)?;
+        entries.retain(|entry| !self.remove.iter().any(|it| self.matches(it, entry)));
+        self.add_to(&mut entries);
+        if let (Some(default), true) = (default, entries.is_empty()) {
+            let message = format!(
+                "--remove-{id}: cannot remove the last entry, because the default ({default}) \
+                 would apply"
+            );
+            let hint =
+                format!("add another entry with --add-{id}, or replace the list with {name}");
+            return Err(Failure::new(exit::FAILED, message, hint));
+        }
+        self.write(entries, update)?;
+        let path = list_path(self.key).unwrap_or_default();
+        Ok(format!("{}{path}", M::WITHIN))
+    }
+
+    /// Appends new entries. One that has the name of an existing entry takes its place.
+    fn add_to(&self, entries: &mut Vec<String>) {
+        let replaces = !matches!(self.key.value, ValueType::Steps(_));
+        for added in &self.add {
+            let name = self.name_of(added);
+            let has_name = |entry: &String| is_same(self.name_of(entry), name);
+            // A bare name does not reset the group or public name of a status page entry.
+            let is_present = |entry: &String| entry == added || (name == added && has_name(entry));
+            let is_outdated =
+                |entry: &String| replaces && has_name(entry) && !self.add.contains(entry);
+            if entries.iter().any(is_present) {
+                continue;
+            }
+            let position = entries.iter().position(is_outdated);
+            entries.retain(|entry| !is_outdated(entry));
+            entries.insert(position.unwrap_or(entries.len()), added.clone());
+        }
+    }
+
+    fn write(&self, mut entries: Vec<String>, update: &mut M) -> Result<(), Failure> {
+        match &self.key.value {
+            // `Key::read` would trim the stored values.
+            ValueType::Labels(field) => {
+                (field.set)(update, labels(&entries)?);
+                return Ok(());
+            }
+            ValueType::Steps(_) => entries = steps(&entries),
+            _ => {}
+        }
+        let invalid = self.key.read(&entries, update).pop();
+        invalid.map_or(Ok(()), |invalid| {
+            Err(unreadable(self.flag.name(), exit::FAILED)(invalid))
+        })
+    }
+
+    /// What identifies an entry: a label's key, a header's name, a step's delay or a monitor's name.
+    fn name_of<'a>(&self, entry: &'a str) -> &'a str {
+        let before = |separator: char| entry.split(separator).next().unwrap_or(entry);
+        match self.key.value {
+            ValueType::Labels(_) | ValueType::Steps(_) => before('='),
+            ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => before(':'),
+            ValueType::Names(_) => EntryParts::of(entry).name,
+            _ => entry,
+        }
+    }
+
+    fn matches(&self, pattern: &str, entry: &str) -> bool {
+        let name = self.name_of(entry);
+        // The value of a secret header is unknown, so only its name can be compared.
+        let is_secret = entry == format!("{name}: {MASK}");
+        is_same(pattern, entry)
+            || is_same(pattern, name)
+            || (is_secret && self.name_of(pattern) == name)
+    }
+
+    fn absent(&self, pattern: &str, present: &[String]) -> Failure {
+        let shown = match self.key.value {
+            // The value may be a secret.
+            ValueType::RequestHeaders(_) if pattern != self.name_of(pattern) => {
+                format!("{} with this value", quoted(self.name_of(pattern)))
+            }
+            _ => quoted(pattern),
+        };
+        let message = format!("--remove-{}: {shown} is not in the list", self.flag.id());
+        let present: Vec<String> = present.iter().map(|entry| quoted(entry)).collect();
+        let hint = match present.is_empty() {
+            true => "the list is empty; omit the flag".to_owned(),
+            false => format!("specify one of: {}", present.join(", ")),
+        };
+        Failure::new(exit::FAILED, message, hint)
+    }
+}
+
+/// Groups `DELAY=CHANNEL` entries into escalation steps, ordered by delay.
+fn steps(entries: &[String]) -> Vec<String> {
+    let mut steps = BTreeMap::new();
+    for (after, channel) in entries.iter().filter_map(|entry| entry.split_once('=')) {
+        steps
+            .entry(duration::parse(after).ok())
+            .and_modify(|step: &mut String| step.extend([",", channel]))
+            .or_insert_with(|| format!("{after}={channel}"));
+    }
+    steps.into_values().collect()
+}
