@@ -35,11 +35,10 @@ pub(crate) fn get() -> Result<TimeZone, Failure> {
     })
 }
 
-/// The IANA name of the local time zone, for a recurring schedule.
+/// The IANA name of the local time zone, for a setting that is stored.
 pub(crate) fn name() -> Result<String, Failure> {
     let zone = get()?;
-    let message = "a recurring schedule requires an IANA time zone name, but the local time zone \
-                   has none";
+    let message = "an IANA time zone name is required, but the local time zone has none";
     let name = name_of(&zone).map(str::to_owned);
     name.ok_or_else(|| Failure::usage(message, HINT))
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use jiff::tz::TimeZone;
 use serde_json::Value;
 use tonic::Code;
 use vigilmon_common::duration;
@@ -13,10 +12,12 @@ use vigilmon_proto::{convert, v1};
 use super::done;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::flags;
+use crate::flags::{self, non_empty};
+use crate::local_zone;
 use crate::output::{self, Format};
 
 mod show;
+mod zone;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SilenceCommand {
@@ -60,7 +61,7 @@ pub(crate) enum MaintenanceCommand {
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
     /// Match these monitors and heartbeats (comma-separated) [default: all]
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = non_empty)]
     monitor: Vec<String>,
     /// Match monitors and heartbeats with this label. Repeat to require several labels
     #[arg(long, value_name = "K=V")]
@@ -69,25 +70,25 @@ pub(crate) struct AddArgs {
     #[arg(long, value_name = "SEVERITY", value_delimiter = ',', value_parser = |text: &str| text.trim().to_lowercase().parse::<Severity>())]
     severity: Vec<Severity>,
     /// Hold notifications to these channels (comma-separated) [default: all]
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = non_empty)]
     channel: Vec<String>,
     /// Start time, such as 22:00 or '2027-03-28 02:30' [default: now]
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = non_empty)]
     at: Option<String>,
     /// Repeat daily or weekly at the time given by --at
-    #[arg(long, value_name = "daily|weekly")]
+    #[arg(long, value_name = "daily|weekly", value_parser = non_empty)]
     every: Option<String>,
     /// Cron expression for recurring start times
-    #[arg(long, value_name = "EXPR")]
+    #[arg(long, value_name = "EXPR", value_parser = non_empty)]
     cron: Option<String>,
     /// Duration, at most 30d
     #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse)]
     span: Option<Duration>,
     /// End time, in the same format as --at
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = non_empty)]
     until: Option<String>,
     /// Time zone for --at, --until and --cron [default: the local time zone]
-    #[arg(long, value_name = "ZONE")]
+    #[arg(long, value_name = "ZONE", value_parser = non_empty)]
     tz: Option<String>,
     /// Reason, shown with the silence and with the notifications that it holds
     #[arg(long, value_name = "TEXT")]
@@ -173,7 +174,7 @@ async fn add(
 ) -> Result<u8, Failure> {
     let text = |given: &Option<String>| given.clone().unwrap_or_default();
     let names = |given: &[String]| given.iter().map(|name| name.trim().to_owned()).collect();
-    let request = v1::CreateSilenceRequest {
+    let mut request = v1::CreateSilenceRequest {
         project: client.project.clone(),
         maintenance,
         reason: text(&args.reason),
@@ -192,13 +193,12 @@ async fn add(
         cron: text(&args.cron),
         duration: args.span.map(convert::duration),
         until: text(&args.until),
-        time_zone: args
-            .tz
-            .as_deref()
-            .or(TimeZone::system().iana_name())
-            .unwrap_or_default()
-            .to_owned(),
+        time_zone: String::new(),
     };
+    match args.tz.as_deref() {
+        None | Some(local_zone::LOCAL) => zone::use_local(&mut request)?,
+        Some(name) => name.clone_into(&mut request.time_zone),
+    }
     let made = client
         .silences()
         .create_silence(request)

@@ -1,13 +1,14 @@
 //! A silence as it is shown: its windows in the zone of whoever looks.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
-use crate::format;
+use crate::{format, local_zone};
 
 const DAY_AND_TIME: &str = "%a %Y-%m-%d %H:%M";
 
@@ -54,8 +55,12 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
         } else {
             DAY_AND_TIME
         };
+        let start_zone = match start.offset() == end.offset() {
+            true => String::new(),
+            false => start.strftime(" %Z").to_string(),
+        };
         let text = format!(
-            "{} to {} {}",
+            "{}{start_zone} to {} {}",
             start.strftime(DAY_AND_TIME),
             end.strftime(end_form),
             end.strftime("%Z")
@@ -120,6 +125,8 @@ fn severities(matching: &v1::SilenceMatch) -> Vec<String> {
 }
 
 fn local(at: Option<prost_types::Timestamp>) -> Zoned {
+    // Every time is printed with its zone, so UTC is a safe fallback.
+    static ZONE: LazyLock<TimeZone> = LazyLock::new(|| local_zone::get().unwrap_or(TimeZone::UTC));
     let at = Timestamp::from_second(at.unwrap_or_default().seconds);
-    at.unwrap_or_default().to_zoned(TimeZone::system())
+    at.unwrap_or_default().to_zoned(ZONE.clone())
 }

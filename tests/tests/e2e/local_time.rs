@@ -1,0 +1,113 @@
+//! Times on the command line: offsets, `--tz`, and local time zones without an IANA name.
+
+use vigilmon_tests::up::{Options, Up};
+
+use crate::edits::run;
+
+const BERLIN_RULE: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
+
+#[test]
+fn a_window_is_in_local_time_even_if_the_zone_has_no_name() {
+    let up = Up::start(&Options::new());
+    for (zone, at, start, end) in [
+        (
+            "JST-9",
+            "2099-07-01 22:00",
+            "2099-07-01T13:00",
+            "2099-07-01T14:00",
+        ),
+        (
+            ":Europe/Berlin",
+            "2099-07-01 22:00",
+            "2099-07-01T20:00",
+            "2099-07-01T21:00",
+        ),
+        (
+            BERLIN_RULE,
+            "2099-07-01 22:00",
+            "2099-07-01T20:00",
+            "2099-07-01T21:00",
+        ),
+        // 02:30 occurs twice in this night.
+        (
+            BERLIN_RULE,
+            "2099-10-25 02:30",
+            "2099-10-25T00:30",
+            "2099-10-25T02:30",
+        ),
+        (
+            "Mars/Base",
+            "2099-07-01 22:00 +01:00",
+            "2099-07-01T21:00",
+            "2099-07-01T22:00",
+        ),
+    ] {
+        let cli = up.cli().env("TZ", zone);
+        let window = &cli.json(&["silence", "add", "--at", at, "--for", "1h"])["next"][0];
+        assert_eq!(window["starts_at"], format!("{start}:00.000Z"), "{zone}");
+        assert_eq!(window["ends_at"], format!("{end}:00.000Z"), "{zone}");
+    }
+    let listed = run(&up.cli().env("TZ", BERLIN_RULE), "silence list", 0).out;
+    assert!(
+        listed.contains("2099-10-25 02:30 CEST to 03:30 CET"),
+        "{listed}"
+    );
+    let until = run(&up.cli().env("TZ", "JST-9"), "silence add --until 07:00", 0).out;
+    assert!(
+        until.contains("Active") && until.contains("07:00 JST"),
+        "{until}"
+    );
+
+    for (zone, line) in [
+        (
+            BERLIN_RULE,
+            "maintenance add m --at 22:00 --for 1h --every daily",
+        ),
+        ("JST-9", "maintenance add m --cron @daily --for 1h"),
+        ("Mars/Base", "maintenance add m --at 22:00 --for 1h"),
+    ] {
+        assert!(
+            run(&up.cli().env("TZ", zone), line, 2).err.contains("--tz"),
+            "{zone}"
+        );
+    }
+}
+
+#[test]
+fn uptime_and_cron_schedules_use_utc_unless_a_zone_is_specified() {
+    let up = Up::start(&Options::new());
+    let cli = up.cli().env("TZ", "Asia/Tokyo");
+    let added = run(&cli, "heartbeat add job --cron @daily", 0);
+    assert!(added.err.contains("the schedule is in UTC"), "{added:#?}");
+    assert!(
+        run(&cli, "heartbeat edit job --tz local", 0)
+            .out
+            .contains("Asia/Tokyo")
+    );
+
+    let created = cli.json(&["heartbeat", "show", "job"])["created_at"].clone();
+    let day = &created.as_str().unwrap()[..10];
+    let until = |time: &str, more: &[&str]| {
+        let time = format!("{day} {time}");
+        cli.rows(&[&["uptime", "--until", &time], more].concat())[0]["until"].clone()
+    };
+    let utc = until("00:00", &[]);
+    assert_eq!(until("01:00 +01:00", &[]), utc);
+    assert_eq!(until("09:00", &["--tz", "local"]), utc);
+    assert_eq!(until("05:45", &["--tz", "Asia/Kathmandu"]), utc);
+    let default = run(&cli, &format!("uptime --since {day}"), 0);
+    assert!(
+        default.out.contains("SINCE (UTC)") && default.err.contains("--tz local"),
+        "{default:#?}"
+    );
+    assert!(
+        run(&cli, "uptime --tz local", 0)
+            .out
+            .contains("SINCE (Asia/Tokyo)")
+    );
+    run(&cli, "uptime --tz Mars", 2);
+    assert!(
+        !cli.rows(&["audit", "--since", &format!("{day} 00:00 UTC")])
+            .is_empty()
+    );
+}
