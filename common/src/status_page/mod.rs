@@ -15,12 +15,14 @@ use crate::id::{MonitorId, StatusPageId};
 use crate::time::Time;
 
 mod draft;
+mod links;
 mod look;
 mod post;
 
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
+pub use links::{Text, parts};
 pub use look::{Accent, LOGO_MAX, Language, Logo, LogoKind};
-pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, Text, notices, open_notice, parts, text};
+pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
 
 /// Longest name of a page.
 const SLUG_MAX: usize = 60;

@@ -20,7 +20,7 @@ pub struct Post {
     pub at: Time,
     /// How far the matter is.
     pub status: PostStatus,
-    /// Plain text; [`parts`] finds its links.
+    /// Plain text; [`parts`](super::parts) finds its links.
     pub text: String,
 }
 
@@ -99,65 +99,4 @@ pub fn text(given: &str) -> Result<String, String> {
         )),
         _ => Ok(text),
     }
-}
-
-/// A part of a text.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Text<'a> {
-    /// As it is.
-    Plain(&'a str),
-    /// A URL of the web, to be a link.
-    Link(&'a str),
-}
-
-/// The parts of a text: what begins with `http://` or `https://` is a link, up to the next white space
-/// and without the punctuation that ends a sentence.
-#[must_use]
-pub fn parts(text: &str) -> Vec<Text<'_>> {
-    let mut parts = Vec::new();
-    let mut rest = text;
-    while let Some(at) = next_link(rest) {
-        let (before, link) = rest.split_at(at);
-        let end =
-            link.find(|c: char| c.is_whitespace() || "<>\"。，、；：！？（）「」".contains(c));
-        let mut link = &link[..end.unwrap_or(link.len())];
-        loop {
-            let last = link.chars().next_back();
-            let is_of_text = last.is_some_and(|c| match c {
-                // A link may have brackets of its own.
-                ')' => link.matches(')').count() > link.matches('(').count(),
-                _ => ".,;:!?'*_]}".contains(c),
-            });
-            match last.filter(|_| is_of_text) {
-                Some(last) => link = &link[..link.len() - last.len_utf8()],
-                None => break,
-            }
-        }
-        if !before.is_empty() {
-            parts.push(Text::Plain(before));
-        }
-        let is_url = url::Url::parse(link).is_ok_and(|url| url.has_host());
-        parts.push(match is_url {
-            true => Text::Link(link),
-            false => Text::Plain(link),
-        });
-        rest = &rest[before.len() + link.len()..];
-    }
-    if !rest.is_empty() {
-        parts.push(Text::Plain(rest));
-    }
-    parts
-}
-
-/// Where the next URL begins, which no letter stands before.
-fn next_link(text: &str) -> Option<usize> {
-    let begins = |at: usize| {
-        let before = text[..at].chars().next_back();
-        before.is_none_or(|c| !c.is_ascii_alphanumeric())
-    };
-    let places = ["http://", "https://"].map(|scheme| {
-        let mut found = text.match_indices(scheme).map(|(at, _)| at);
-        found.find(|at| begins(*at))
-    });
-    places.into_iter().flatten().min()
 }
