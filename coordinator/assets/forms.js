@@ -3,7 +3,7 @@
 const MARKS = /\p{M}/gu;
 const OTHERS = /[^a-z0-9]+/g;
 const ENDS = /^-|-$/g;
-const GROUP = /^[^/]*[/]/;
+const GROUP = /^.*[/]/;
 const COLOUR = /[0-9a-f]{6}/i;
 
 function made(name, properties, attributes = {}) {

@@ -57,7 +57,8 @@ impl<'a> EntryParts<'a> {
             Some((inner, public)) => (inner, Some(public.trim())),
             None => (entry, None),
         };
-        let (group, name) = match inner.split_once('/') {
+        // The name of a monitor contains neither `=` nor `/`, so no escaping is needed.
+        let (group, name) = match inner.rsplit_once('/') {
             Some((group, name)) => (Some(group.trim()), name.trim()),
             None => (None, inner.trim()),
         };
@@ -146,11 +147,18 @@ impl StatusPageDraft {
             return Vec::new();
         }
         let mut names = BTreeSet::new();
+        let mut follows_public_name = false;
         let entries = texts.into_iter().filter_map(|text| {
-            let entry = entry(text, known, problems)?;
-            if !names.insert(entry.name.clone()) {
-                let message = format!("two entries are named `{}`", entry.name);
-                let remedy = "give one of them a different public name: NAME=PUBLIC NAME";
+            let entry = entry(text, follows_public_name, known, problems);
+            follows_public_name = text.contains('=');
+            let entry = entry?;
+            if !names.insert((entry.group.clone(), entry.name.clone())) {
+                let mut message = format!("two entries are named `{}`", entry.name);
+                if !entry.group.is_empty() {
+                    message.push_str(&format!(" in group `{}`", entry.group));
+                }
+                let remedy =
+                    "give one of them a different public name or group: GROUP/NAME=PUBLIC NAME";
                 problems.add("monitors", message, remedy);
             }
             Some(entry)
@@ -202,7 +210,12 @@ pub fn host_taken<'a>(
     })
 }
 
-fn entry(text: &str, known: &Known<'_>, problems: &mut Problems) -> Option<PageEntry> {
+fn entry(
+    text: &str,
+    follows_public_name: bool,
+    known: &Known<'_>,
+    problems: &mut Problems,
+) -> Option<PageEntry> {
     let parts = EntryParts::of(text);
     let (group, public) = (
         parts.group.map(|group| label(text, group, problems)),
@@ -214,6 +227,10 @@ fn entry(text: &str, known: &Known<'_>, problems: &mut Problems) -> Option<PageE
             "use a list with one entry per line, without commas".to_owned()
         } else if let Some((_, meant)) = (known.watched)(&parts.name.to_lowercase()) {
             format!("did you mean `{meant}`?")
+        } else if follows_public_name {
+            "check the spelling, or create it first (on the command line, write a comma in a public \
+             name as `\\,`)"
+                .to_owned()
         } else {
             "check the spelling, or create it first (entry format: [GROUP/]NAME[=PUBLIC NAME])"
                 .to_owned()
@@ -234,13 +251,13 @@ fn label(entry: &str, text: &str, problems: &mut Problems) -> Option<String> {
     // Badges and headings go by it: a no-break space from a web page is a blank like any other.
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let text = composed(&text);
-    let fits = (1..=TEXT_MAX).contains(&text.chars().count())
-        && !text.chars().any(|c| c.is_control() || "/=,".contains(c));
+    let fits =
+        (1..=TEXT_MAX).contains(&text.chars().count()) && !text.chars().any(char::is_control);
     if !fits {
         let message = format!("`{}` is not a valid entry", cut(entry));
         let remedy = format!(
             "use [GROUP/]NAME[=PUBLIC NAME]; the group and public name must have 1 to {TEXT_MAX} \
-             characters and cannot contain / = ,"
+             characters on a single line"
         );
         problems.add("monitors", message, remedy);
     }

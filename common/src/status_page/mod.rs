@@ -72,6 +72,13 @@ impl StatusPage {
         self.entries.iter().map(|entry| entry.watched).collect()
     }
 
+    /// Whether an entry in another group has the same public name.
+    #[must_use]
+    pub fn is_ambiguous(&self, entry: &PageEntry) -> bool {
+        let mut others = self.entries.iter();
+        others.any(|other| other.name == entry.name && other.group != entry.group)
+    }
+
     /// Where it is seen: at its own host name where it has one, by the scheme and port of the coordinator's
     /// public URL.
     #[must_use]

@@ -50,6 +50,18 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
             owned("Jobs", "nightly import", 3),
         ])
     );
+    assert_eq!(
+        read(&[
+            "EU/api=Web",
+            "I/O, disks/shop=Web",
+            "nightly import=a/b=c, \\d"
+        ]),
+        Ok(vec![
+            owned("EU", "Web", 1),
+            owned("I/O, disks", "Web", 2),
+            owned("", "a/b=c, \\d", 3),
+        ])
+    );
     for (wrong, said) in [
         (&["db"][..], "monitor or heartbeat `db` does not exist"),
         (&["api, shop"], "one entry per line"),
@@ -58,7 +70,9 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
         (&[], "has no entries"),
         (&["api=", "shop"], "`api=` is not a valid entry"),
         (&["/api"], "`/api` is not a valid entry"),
-        (&["api=a/b"], "cannot contain / = ,"),
+        (&["api=a\u{1b}b"], "on a single line"),
+        (&["api=Paris", "Texas"], "write a comma in a public name as"),
+        (&["EU/api=Web", "EU/shop=Web"], "named `Web` in group `EU`"),
         (&["api", "shop=api"], "two entries are named `api`"),
     ] {
         let error = read(wrong).unwrap_err();

@@ -24,6 +24,7 @@ use crate::context::{self, header_value, secret};
 use crate::failure::{Failure, exit};
 use crate::{local_zone, logo, pem};
 
+mod commas;
 mod edit;
 mod empty;
 mod entries;
@@ -323,7 +324,7 @@ impl<M: FromFlags> Flags<M> {
         let (id, name) = (flag.id(), flag.name());
         let text = || self.one::<String>(id);
         let all = || self.all::<String>(id);
-        let list = || match (empty, all()) {
+        let list = || match (empty, self.raw(id)) {
             (EmptyText::Clears, list) if list == [""] => Vec::new(),
             (EmptyText::Skipped, list) => list.into_iter().filter(|it| !it.is_empty()).collect(),
             (EmptyText::Kept | EmptyText::Clears, list) => list,
@@ -370,16 +371,13 @@ impl<M: FromFlags> Flags<M> {
 
     /// The values of a flag as they were typed. Empty if the command has no such flag.
     fn raw(&self, id: &str) -> Vec<String> {
-        let values = self
-            .matches
-            .try_get_raw(id)
-            .ok()
-            .flatten()
-            .into_iter()
-            .flatten();
+        let occurrences = self.matches.try_get_raw_occurrences(id).ok().flatten();
+        let mut values = Vec::new();
+        for pieces in occurrences.into_iter().flatten() {
+            let pieces = pieces.map(|text| text.to_string_lossy().into_owned());
+            values.extend(commas::rejoin(pieces));
+        }
         values
-            .map(|text| text.to_string_lossy().into_owned())
-            .collect()
     }
 
     fn one<T: Any + Clone + Default + Send + Sync>(&self, id: &str) -> T {

@@ -328,3 +328,38 @@ fn a_backup_brings_pages_back_with_their_posts() {
     ];
     assert_eq!(restored.cli().json(&post)["number"], 3);
 }
+
+#[test]
+fn any_line_is_a_public_name_in_flags_files_and_the_form() {
+    let (up, cli, _site) = start();
+    let entries = r"West/api=Paris\, Texas,I/O\, disks/shop=Paris\, Texas,nightly=a/b=c\";
+    cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        entries,
+    ]);
+    let mut expected = [
+        "West/api=Paris, Texas",
+        "I/O, disks/shop=Paris, Texas",
+        r"nightly=a/b=c\",
+    ];
+    let exported = || cli.json(&["export"])["status_pages"][0]["monitors"].clone();
+    assert_eq!(exported(), json!(expected));
+
+    let before = cli.json(&["status-page", "show", "acme"]);
+    fs::write(up.folder().join("export.yaml"), cli.ok(&["export"])).unwrap();
+    cli.ok(&["apply", "-f", "export.yaml"]);
+    assert_eq!(cli.json(&["status-page", "show", "acme"]), before);
+
+    expected[2] = "nightly=Import, export";
+    let editor = crate::visit::Visit::begin(&up, "editor");
+    let form = "/publish/pages/acme/edit";
+    let typed = expected.join("\r\n");
+    let saved = editor.send_form(form, &editor.look(form), &[("monitors", &typed)]);
+    assert_eq!(saved.status, 303, "{}", saved.body);
+    assert_eq!(exported(), json!(expected));
+}

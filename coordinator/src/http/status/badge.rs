@@ -37,9 +37,9 @@ pub(super) fn badge(
         None => texts.status(entry.standing.status).to_owned(),
     };
     let width = |text: &str| (text.width() * COLUMN).div_ceil(10) + 2 * MARGIN;
-    let (left, right) = (width(&entry.name), width(&said));
+    let (left, right) = (width(&entry.label), width(&said));
     let badge = Badge {
-        label: &entry.name,
+        label: &entry.label,
         said: &said,
         colour: colour(entry.standing.status),
         left,

@@ -216,10 +216,11 @@ impl PublicPages {
             "logo" => logo(one),
             "live" => return live::stream(self, one, request.uri()),
             _ => {
+                let group = parameter(request.uri(), "group");
                 let badge = path.strip_prefix("badge/");
                 let badge = badge.and_then(|name| name.strip_suffix(".svg"));
                 badge.and_then(|name| match badge_days(request.uri()) {
-                    Ok(days) => open_to_all(now().badge(name, days).as_ref()),
+                    Ok(days) => open_to_all(now().badge(name, group.as_deref(), days).as_ref()),
                     Err(reason) => Some((StatusCode::BAD_REQUEST, reason).into_response()),
                 })
             }
@@ -255,11 +256,15 @@ impl Rendered {
         self.feed.get_or_init(render).as_ref()
     }
 
-    /// The badge of an entry, by its name in a URL: its state, or its uptime of so many days.
-    fn badge(&self, name: &str, days: Option<usize>) -> Option<Document> {
+    /// The badge of the first entry with this percent-encoded name, in `group` if one is specified. It
+    /// shows the state, or the uptime over `days`.
+    fn badge(&self, name: &str, group: Option<&str>, days: Option<usize>) -> Option<Document> {
         let name = percent_decode_str(name).decode_utf8().ok()?;
         let name = composed(name.trim());
-        let entry = self.view.entries.iter().find(|entry| entry.name == name)?;
+        let group = group.map(|group| composed(group.trim()));
+        let entry = self.view.entries.iter().find(|entry| {
+            entry.name == name && group.as_ref().is_none_or(|group| entry.group == *group)
+        })?;
         let uptime = days.map(|days| entry.daily.uptime(days));
         badge::badge(entry, Texts::of(self.one.page.language), uptime)
     }

@@ -209,7 +209,7 @@ fn which(view: &View) -> String {
     let worst = view.entries.iter().map(stands).max();
     let worst = worst.filter(|worst| *worst != PublicStatus::Up);
     let meant = view.entries.iter().filter(|one| Some(stands(one)) == worst);
-    let names: Vec<&str> = meant.map(|one| one.name.as_str()).collect();
+    let names: Vec<&str> = meant.map(|one| one.label.as_str()).collect();
     if names.len() == view.entries.len() {
         return String::new();
     }

@@ -334,3 +334,34 @@ async fn feeds_and_badges_contain_only_valid_xml_characters() {
     }
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn badges_distinguish_equal_names_by_group() {
+    let scene = Scene::start().await;
+    for name in ["a", "b", "c", "d"] {
+        scene.heartbeat(name).await;
+    }
+    let entries = ["North/a=Web", "South/b=Web", "c=Web", "North/d=I/O, x=1?"];
+    page(&scene, &entries.map(str::to_owned), "Acme").await;
+    for (path, label) in [
+        ("Web.svg", "North / Web"),
+        ("Web.svg?group=South&uptime=7d", "South / Web"),
+        ("Web.svg?group=", "Web"),
+        ("I%2FO,%20x=1%3F.svg", "I/O, x=1?"),
+        ("I/O,%20x=1%3F.svg?group=North", "I/O, x=1?"),
+    ] {
+        let body = scene
+            .get("x", &format!("/status/acme/badge/{path}"))
+            .await
+            .body;
+        assert!(
+            body.contains(&format!("<title>{label}: ")),
+            "{path}: {body}"
+        );
+    }
+    let missing = scene
+        .get("x", "/status/acme/badge/Web.svg?group=West")
+        .await;
+    assert_eq!(missing.status, 404);
+    scene.stop().await;
+}

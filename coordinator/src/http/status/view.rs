@@ -22,6 +22,8 @@ pub(super) struct View {
 pub(super) struct Entry {
     pub(super) group: String,
     pub(super) name: String,
+    /// The name for use outside its group: prefixed with the group if another entry has the same name.
+    pub(super) label: String,
     pub(super) standing: Standing,
     pub(super) daily: Daily,
 }
@@ -35,6 +37,10 @@ impl View {
             Some(Entry {
                 group: entry.group.clone(),
                 name: entry.name.clone(),
+                label: match one.page.is_ambiguous(entry) && !entry.group.is_empty() {
+                    true => format!("{} / {}", entry.group, entry.name),
+                    false => entry.name.clone(),
+                },
                 standing: (*standing)?,
                 daily: daily?,
             })

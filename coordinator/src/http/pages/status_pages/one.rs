@@ -136,10 +136,14 @@ impl OnePage {
 }
 
 fn snippets(url: &str, page: &StatusPage) -> Vec<Snippet> {
-    let badge = page
-        .entries
-        .first()
-        .and_then(|entry| badge(url, &entry.name));
+    let badge = page.entries.first().and_then(|entry| {
+        let mut badge = badge(url, &entry.name)?;
+        if page.is_ambiguous(entry) {
+            badge.push_str("?group=");
+            badge.extend(url::form_urlencoded::byte_serialize(entry.group.as_bytes()));
+        }
+        Some(badge)
+    });
     let openapi = Snippet {
         tool: "OpenAPI",
         title: "A top-level field of your OpenAPI document, next to info and paths",
