@@ -89,8 +89,8 @@ impl StatusPageDraft {
         let slug = self.slug(public_url.as_ref(), &mut problems);
         let title = line("title", &self.title, &mut problems);
         let entries = self.entries(known, &mut problems);
-        let logo = given(&self.logo).map(Logo::parse);
-        let logo = noted("logo", logo, "use a PNG or SVG file", &mut problems);
+        let logo = given(&self.logo).map(|url| Logo::parse(url)?.displayable());
+        let logo = noted("logo", logo, "use a valid PNG or SVG file", &mut problems);
         let accent = given(&self.accent).map(Accent::parse);
         let accent = noted("accent", accent, "", &mut problems);
         let language = given(&self.language).map(str::parse::<Language>);

@@ -15,6 +15,7 @@ use crate::id::{MonitorId, StatusPageId};
 use crate::time::Time;
 
 mod draft;
+mod image;
 mod links;
 mod look;
 mod post;

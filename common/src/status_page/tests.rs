@@ -257,3 +257,18 @@ fn a_text_is_kept_as_it_was_meant() {
             .contains("4001")
     );
 }
+
+#[test]
+fn a_page_stores_only_a_logo_that_browsers_display() {
+    let with = |svg: &str| {
+        let logo = Logo::of(svg.as_bytes()).unwrap().data_url();
+        check(&StatusPageDraft { logo, ..draft() })
+    };
+    let logo = with("<svg><rect/></svg>").unwrap().logo.unwrap();
+    assert!(logo.bytes.starts_with(b"<svg xmlns="));
+    assert!(
+        with("<svg><rect></svg>")
+            .unwrap_err()
+            .contains("not closed")
+    );
+}

@@ -22,7 +22,7 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
         return Ok(String::new());
     }
     if given.starts_with("data:") {
-        return Logo::parse(given).map(|logo| logo.data_url());
+        return Ok(Logo::parse(given)?.displayable()?.data_url());
     }
     if given.starts_with("https://") || given.starts_with("http://") {
         return Err(format!("{given} is a URL; download the image first"));
@@ -36,7 +36,9 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
             "{given}: the image is too large (over 32 MB; the limit is 100 kB)"
         ));
     }
-    let logo = Logo::of(&bytes).map_err(|wrong| format!("{given}: {wrong}"))?;
+    let logo = Logo::of(&bytes)
+        .and_then(Logo::displayable)
+        .map_err(|wrong| format!("{given}: {wrong}"))?;
     Ok(logo.data_url())
 }
 
@@ -64,7 +66,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("notes.txt"), "no picture").unwrap();
         std::fs::write(folder.path().join("photo.png"), [0; 250_001]).unwrap();
+        std::fs::write(folder.path().join("cut.svg"), "<svg><g>").unwrap();
         for (given, said) in [
+            ("cut.svg", "cut.svg: browsers cannot display this SVG"),
             ("missing.png", "missing.png cannot be read: "),
             ("notes.txt", "notes.txt: the image is not a PNG or SVG"),
             ("photo.png", "photo.png: the image is too large (251 kB;"),

@@ -23,13 +23,17 @@ fn value(browser: &Browser, field: &str) -> String {
     value.as_str().unwrap().to_owned()
 }
 
+/// A PNG of one pixel, in base64. Decoders ignore any padding after it.
+const PIXEL: &str =
+    "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAAAAAA6fptVAAAACklEQVR4nGNoAAAAggCBd81ytgAAAABJRU5ErkJggg==";
+
 /// Chooses a PNG of so many bytes as the logo.
 fn choose_logo(browser: &Browser, bytes: usize) {
     let script = format!(
         "(() => {{
             const file = document.getElementById('logo');
             const bytes = new Uint8Array({bytes}).fill(255);
-            bytes.set([137, 80, 78, 71, 13, 10, 26, 10]);
+            bytes.set(Uint8Array.from(atob('{PIXEL}'), c => c.charCodeAt(0)));
             const chosen = new DataTransfer();
             chosen.items.add(new File([bytes], 'logo.png', {{ type: 'image/png' }}));
             file.files = chosen.files;

@@ -326,7 +326,7 @@ fn logo(one: &PublicPage) -> Option<Response> {
         (CACHE_CONTROL, "public, max-age=60"),
         (
             CONTENT_SECURITY_POLICY,
-            "default-src 'none'; style-src 'unsafe-inline'; sandbox",
+            "default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:; sandbox",
         ),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];

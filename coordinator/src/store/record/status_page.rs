@@ -46,12 +46,20 @@ impl Stored for StatusPage {
         let accent = Some(m.accent).filter(|accent| !accent.is_empty());
         let accent = accent.map(|accent| Accent::parse(&accent).map_err(Invalid::new));
         let logo = m.logo.map(|bytes| Logo::of(&bytes).map_err(Invalid::new));
+        // Earlier versions stored logos that browsers cannot display. Keeping one would make every
+        // edit and export of its page invalid.
+        let logo = logo.transpose()?.and_then(|logo| {
+            let logo = logo.displayable().inspect_err(|error| {
+                tracing::warn!(status_page = %m.name, %error, "ignoring a logo that cannot be displayed");
+            });
+            logo.ok()
+        });
         Ok(Self {
             id: id(&m.id, StatusPageId::from_bytes)?,
             slug: Slug::parse(&m.name).map_err(Invalid::new)?,
             title: m.title,
             entries: m.entries.into_iter().map(entry).collect::<Result<_, _>>()?,
-            logo: logo.transpose()?,
+            logo,
             accent: accent.transpose()?,
             language: word(&m.language)?,
             host: Some(m.host).filter(|host| !host.is_empty()),
