@@ -24,8 +24,8 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::by_timers;
 
 use crate::http::{
-    BufferedPing, Client, GivesWay, Handler, Hosts, KnownHost, Routes, alive, named_host,
-    readiness_page,
+    BufferedPing, Client, GivesWay, Handler, Hosts, KnownHost, Routes, alive, forwarded_hosts,
+    named_host, readiness_page,
 };
 use crate::metrics::HttpMetrics;
 
@@ -205,7 +205,10 @@ impl Dispatcher {
         let is_known = self.0.hosts.allow(host);
         let path = self.0.base.inside(request.uri().path());
         // Another name may be that of a status page, where nothing else is shown. Only the leader knows.
-        if path == "/health/ready" && !is_known && is_name(host) {
+        let may_be_custom_domain = forwarded_hosts(request.headers())
+            .chain([host])
+            .any(|host| !self.0.hosts.allow(host) && is_name(host));
+        if path == "/health/ready" && may_be_custom_domain {
             if matches!(self.role(), Role::Waiting { .. }) {
                 return readiness_page(&["a leader".to_owned()]);
             }

@@ -27,6 +27,7 @@ use crate::token;
 use crate::web_sessions::WebSessions;
 
 pub mod demo;
+mod forwarded_host;
 mod pages;
 mod ping;
 pub mod readiness;
@@ -36,6 +37,7 @@ mod status;
 #[cfg(test)]
 mod testkit;
 
+pub(crate) use forwarded_host::forwarded_hosts;
 pub use ping::Pings;
 pub(crate) use ping::{BufferedPing, PingBodySize};
 pub use readiness::Readiness;

@@ -23,7 +23,7 @@ use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_ORIGIN, ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE,
-    LOCATION, X_CONTENT_TYPE_OPTIONS,
+    LOCATION, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
@@ -41,7 +41,7 @@ use self::document::Document;
 use self::page::not_found;
 use self::texts::Texts;
 use self::view::{DAYS, View};
-use super::{Hosts, alive, host_of, named_host};
+use super::{Hosts, alive, forwarded_host, forwarded_hosts, host_of, named_host};
 use crate::engine::{Handle, PublicPage, Standing};
 
 mod badge;
@@ -125,21 +125,33 @@ impl PublicPages {
         }))
     }
 
-    /// Answers a request to the host name of a page, whatever it asks for; `None` to another host.
+    /// Responds to any request for the custom domain of a page, whether the domain is in `Host` or was
+    /// reported by a reverse proxy. Returns `None` for other requests.
     pub(super) fn at_own_host<B>(&self, request: &Request<B>) -> Option<Response> {
-        let host = named_host(request)?;
-        let one = {
-            let directory = self.0.engine.directory().read();
-            Arc::clone(directory.status_page_of_host(host_of(host))?)
+        let direct = named_host(request).and_then(|host| self.page_of_host(host));
+        let is_forwarded = direct.is_none();
+        let one = direct.or_else(|| {
+            forwarded_hosts(request.headers()).find_map(|host| self.page_of_host(host))
+        })?;
+        let mut response = match request.uri().path().trim_start_matches('/') {
+            "health/live" => alive().into_response(),
+            path => self.answer(&one, Place::OwnHost, path, request),
         };
-        // The public URL may have changed since the page was saved: nobody is locked out for that.
+        if is_forwarded {
+            // A shared cache must not serve this response for the dashboard's URL.
+            let headers = HeaderValue::from_static(forwarded_host::HEADERS);
+            response.headers_mut().append(VARY, headers);
+        }
+        Some(response)
+    }
+
+    fn page_of_host(&self, host: &str) -> Option<Arc<PublicPage>> {
+        // The public URL may have changed since the page was saved. The dashboard takes precedence.
         if self.0.hosts.allow(host) {
             return None;
         }
-        Some(match request.uri().path().trim_start_matches('/') {
-            "health/live" => alive().into_response(),
-            path => self.answer(&one, Place::OwnHost, path, request),
-        })
+        let directory = self.0.engine.directory().read();
+        directory.status_page_of_host(host_of(host)).cloned()
     }
 
     /// The page as it stands now.

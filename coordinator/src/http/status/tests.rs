@@ -11,7 +11,7 @@ use vigilmon_common::status_page::{PostStatus, StatusPage, StatusPageDraft};
 use super::{PublicPages, live};
 use crate::engine::Actor;
 use crate::http::Hosts;
-use crate::http::testkit::{PATIENCE, PLACES, Scene};
+use crate::http::testkit::{Answer, PATIENCE, PLACES, Scene};
 
 const HOST: &str = "status.example.com";
 
@@ -363,5 +363,51 @@ async fn badges_distinguish_equal_names_by_group() {
         .get("x", "/status/acme/badge/Web.svg?group=West")
         .await;
     assert_eq!(missing.status, 404);
+    scene.stop().await;
+}
+
+async fn request(scene: &Scene, method: &str, path: &str, header: &str) -> Answer {
+    let request = format!(
+        "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{header}\r\nconnection: close\r\n\r\n"
+    );
+    scene.send(request.as_bytes()).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
+    let scene = Scene::start().await;
+    let job = scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    let ping = format!("/ping/{}", job.token);
+    for header in [
+        "X-Forwarded-Host: status.example.com",
+        "X-Forwarded-Host: Status.Example.COM.:8443",
+        "X-Forwarded-Host: status.example.com, edge.internal",
+        "X-Forwarded-Host: localhost, ü,status.example.com",
+        "X-Forwarded-Host: localhost\r\nX-Forwarded-Host: status.example.com",
+        "Forwarded: for=192.0.2.1;Host=\"status.example.com:443\";proto=https",
+        "Forwarded: for=\"unclosed, host=status.example.com",
+        "X-Forwarded-Host: localhost\r\nForwarded: host=status.example.com",
+    ] {
+        let root = request(&scene, "GET", "/", header).await;
+        assert_eq!(root.status, 200, "{header}");
+        assert!(root.body.contains("Acme"), "{header}");
+        for path in [ping.as_str(), "/status/acme"] {
+            let answer = request(&scene, "GET", path, header).await;
+            assert_eq!(answer.status, 404, "{header}: {path}");
+            assert_eq!(answer.header("vary"), Some("x-forwarded-host, forwarded"));
+        }
+    }
+    assert!(scene.pings(job.id).await.is_empty());
+    for header in [
+        "X-Forwarded-Host: other.example.com",
+        "Forwarded: by=status.example.com",
+    ] {
+        assert_eq!(request(&scene, "GET", &ping, header).await.status, 200);
+    }
+    let escape = format!(
+        "GET {ping} HTTP/1.1\r\nhost: {HOST}\r\nx-forwarded-host: localhost\r\nconnection: close\r\n\r\n"
+    );
+    assert_eq!(scene.send(escape.as_bytes()).await.status, 404);
     scene.stop().await;
 }
