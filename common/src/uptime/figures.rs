@@ -64,6 +64,21 @@ pub struct Daily {
     pub days: Vec<Uptime>,
     /// When it was down, the newest first.
     pub outages: Vec<Outage>,
+    /// The uninterrupted periods of those outages, oldest first.
+    pub periods: Vec<OutagePeriod>,
+}
+
+/// A period in which an incident was global. An incident that narrows and widens again has several.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct OutagePeriod {
+    /// The incident.
+    pub incident: IncidentId,
+    /// Its position among the periods of the incident, from 1.
+    pub number: usize,
+    /// The start.
+    pub from: Time,
+    /// The end, or `None` while the period lasts.
+    pub to: Option<Time>,
 }
 
 impl Daily {

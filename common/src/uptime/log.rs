@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use super::{
-    DAY, Daily, IN_MEMORY, MARK_EVERY, Mark, Marked, Outage, RUNNING_MAX, Span, Spans, Uptime,
-    outages,
+    DAY, Daily, IN_MEMORY, MARK_EVERY, Mark, Marked, Outage, OutagePeriod, RUNNING_MAX, Span,
+    Spans, Uptime, outages,
 };
 use crate::id::{IncidentId, MonitorId};
 use crate::incident::{Incident, Subject};
@@ -224,6 +224,7 @@ impl UptimeAt<'_> {
                 .map(|back| known.measure(day(back)))
                 .collect(),
             outages: known.outages(whole),
+            periods: known.periods(whole),
         }
     }
 
@@ -289,6 +290,25 @@ impl Known<'_> {
             let to = to.unwrap_or(now);
             (incident, Span { from, to })
         })
+    }
+
+    /// The outage periods that overlap a span, oldest first.
+    fn periods(&self, span: Span) -> Vec<OutagePeriod> {
+        let mut counts: HashMap<IncidentId, usize> = HashMap::new();
+        let all = self.past.into_iter().flat_map(|past| &past.outages);
+        let numbered = all.map(|(&(from, incident), &to)| {
+            let number = counts.entry(incident).or_default();
+            *number += 1;
+            OutagePeriod {
+                incident,
+                number: *number,
+                from,
+                to,
+            }
+        });
+        numbered
+            .filter(|period| period.to.is_none_or(|to| to >= span.from))
+            .collect()
     }
 
     /// The outages that met a span, the newest first.

@@ -27,7 +27,7 @@ mod outage;
 pub mod retention;
 mod spans;
 
-pub use figures::{Daily, Outage, Percent, Uptime};
+pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
 pub use log::{Judged, UptimeAt, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
 pub use spans::{Span, Spans};

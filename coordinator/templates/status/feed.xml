@@ -9,8 +9,8 @@
 {% for item in items %}<entry>
 <id>{{ item.id }}</id>
 <title>{{ item.title }}</title>
-<published>{{ item.published }}</published>
-<updated>{{ item.updated }}</updated>
+<published>{{ item.at.to_rfc3339() }}</published>
+<updated>{{ item.at.to_rfc3339() }}</updated>
 <link href="{{ url }}"/>
 <content type="text">{{ item.text }}</content>
 </entry>

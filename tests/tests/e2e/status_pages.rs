@@ -363,3 +363,37 @@ fn any_line_is_a_public_name_in_flags_files_and_the_form() {
     assert_eq!(saved.status, 303, "{}", saved.body);
     assert_eq!(exported(), json!(expected));
 }
+
+#[test]
+fn the_feed_is_the_same_after_a_restart_and_a_heartbeat_rename() {
+    use vigilmon_tests::{background::get, wait};
+
+    let options = Options::new();
+    let mut up = Up::start(&options);
+    let cli = up.cli();
+    let ping = cli.ok(&["heartbeat", "add", "billing", "--every", "25h"]);
+    cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "billing",
+    ]);
+    let url = up.url("/status/acme/feed.atom");
+    let feed = || get(&url).unwrap().body;
+    for (done, suffix) in ["/fail", "", "/fail"].into_iter().enumerate() {
+        get(&format!("{}{suffix}", ping.trim())).unwrap();
+        wait::until_true(
+            "the feed has the update",
+            std::time::Duration::from_secs(20),
+            || feed().matches("<entry>").count() == done + 1,
+        );
+    }
+    let before = feed();
+    cli.ok(&["heartbeat", "edit", "billing", "--rename", "invoices"]);
+    up.stop();
+    up.start_again(&options);
+    assert_eq!(feed(), before);
+}

@@ -1,13 +1,16 @@
 //! The feed of a page, and what it says to machines.
 
+use std::collections::HashSet;
+
 use askama::Template;
 use serde::Serialize;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::Post;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::Percent;
+use vigilmon_common::uptime::{Percent, Span};
 
 use super::document::Document;
+use super::page::utc;
 use super::texts::Texts;
 use super::view::{Entry, View};
 use crate::engine::PublicPage;
@@ -15,6 +18,8 @@ use crate::token;
 
 /// Most entries of a feed.
 const ITEMS_MAX: usize = 100;
+/// Characters of a post that are repeated in the title of its entry.
+const TITLE_MAX: usize = 200;
 
 #[derive(Template)]
 #[template(path = "status/feed.xml", escape = "html")]
@@ -28,26 +33,30 @@ struct Feed<'a> {
     items: Vec<Item>,
 }
 
+/// One update. Its content is not revised by later updates, because many readers only show new IDs.
 struct Item {
     at: Time,
     id: String,
     title: String,
-    published: String,
-    updated: String,
     text: String,
 }
 
-/// Posts and outages, the newest first. An outage that ends is told as changed, not as a second one.
+/// Posts and the start and end of each outage, newest first.
 pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document> {
     let page = &one.page;
     let texts = Texts::of(page.language);
     let posts = one.posts.iter().map(|post| of_post(post, texts, page.id));
+    // A monitor that is listed twice would otherwise produce duplicate IDs.
+    let mut seen = HashSet::new();
     let outages = view
         .entries
         .iter()
+        .filter(|entry| seen.insert(entry.watched))
         .flat_map(|entry| of_entry(entry, texts, page.id));
-    let mut items: Vec<Item> = posts.chain(outages).collect();
-    items.sort_by_key(|item| std::cmp::Reverse(item.at));
+    let mut items: Vec<Item> = outages.chain(posts).collect();
+    // The sort is stable, so the later of two updates in the same millisecond comes first.
+    items.sort_by_key(|item| item.at);
+    items.reverse();
     items.truncate(ITEMS_MAX);
     let newest = items.first().map_or(page.created_at, |item| item.at);
     let feed = Feed {
@@ -76,34 +85,49 @@ fn below(url: &str, path: &str) -> String {
 }
 
 fn of_post(post: &Post, texts: &Texts, page: StatusPageId) -> Item {
-    let at = post.at.to_rfc3339();
-    let first = post.text.lines().next().unwrap_or_default();
+    let mut first = post.text.lines().next().unwrap_or_default().to_owned();
+    if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
+        first.replace_range(end.., "…");
+    }
     Item {
         at: post.at,
         id: id(page, &format!("post {}", post.number)),
         title: format!("{}: {first}", texts.post(post.status)),
-        published: at.clone(),
-        updated: at,
         text: post.text.clone(),
     }
 }
 
-fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> impl Iterator<Item = Item> {
-    entry.daily.outages.iter().map(move |outage| {
-        let text = match outage.to {
-            Some(_) => texts.span(outage.down),
-            None => texts.not_over.clone(),
-        };
-        let at = outage.to.unwrap_or(outage.from);
-        Item {
+/// The most recent outage updates of an entry, oldest first. Their IDs contain no name, so they survive
+/// renames.
+fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
+    let periods = &entry.daily.periods;
+    let mut items = Vec::new();
+    for period in &periods[periods.len().saturating_sub(ITEMS_MAX)..] {
+        let item = |event: &str, at, (title, text)| Item {
             at,
-            id: id(page, &format!("outage {} {}", outage.incident, entry.name)),
-            title: format!("{}: {}", entry.name, texts.outage),
-            published: outage.from.to_rfc3339(),
-            updated: at.to_rfc3339(),
+            id: id(
+                page,
+                &format!("outage {} {} {event}", period.incident, period.number),
+            ),
+            title,
             text,
+        };
+        let from = period.from;
+        items.push(item(
+            "start",
+            from,
+            texts.outage_started(&entry.label, &utc(from)),
+        ));
+        if let Some(to) = period.to {
+            let length = Span { from, to }.length();
+            items.push(item(
+                "end",
+                to,
+                texts.outage_ended(&entry.label, &utc(to), length),
+            ));
         }
-    })
+    }
+    items
 }
 
 #[derive(Serialize)]

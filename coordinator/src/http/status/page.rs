@@ -312,7 +312,7 @@ fn outage_shown(outage: &Outage, texts: &Texts) -> OutageShown {
 }
 
 /// A time for who runs no script.
-fn utc(time: Time) -> String {
+pub(super) fn utc(time: Time) -> String {
     minute(time).replace('T', " ").replace('Z', "")
 }
 

@@ -6,7 +6,7 @@ use axum::http::{StatusCode, Uri};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::status_page::{PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{Language, PostStatus, StatusPage, StatusPageDraft};
 
 use super::{PublicPages, live};
 use crate::engine::Actor;
@@ -409,5 +409,71 @@ async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
         "GET {ping} HTTP/1.1\r\nhost: {HOST}\r\nx-forwarded-host: localhost\r\nconnection: close\r\n\r\n"
     );
     assert_eq!(scene.send(escape.as_bytes()).await.status, 404);
+    scene.stop().await;
+}
+
+/// Waits until the feed has `count` entries, and returns the ID, title and content of each.
+async fn feed_entries(scene: &Scene, slug: &str, count: usize) -> Vec<[String; 3]> {
+    let poll = async {
+        loop {
+            let feed = scene
+                .get("x", &format!("/status/{slug}/feed.atom"))
+                .await
+                .body;
+            let entries = feed.split("<entry>").skip(1).map(|entry| {
+                ["<id>", "<title>", "<content type=\"text\">"].map(|tag| {
+                    let rest = entry.split_once(tag).unwrap().1;
+                    rest.split_once('<').unwrap().0.to_owned()
+                })
+            });
+            let entries: Vec<_> = entries.collect();
+            if entries.len() == count {
+                return entries;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, poll).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_ids() {
+    let scene = Scene::start().await;
+    let job = scene.heartbeat("import").await;
+    let entries = ["import=Sync {span}", "Again/import"].map(str::to_owned);
+    let saved = page(&scene, &entries, "Acme").await;
+
+    scene.get("x", &format!("/ping/{}/fail", job.token)).await;
+    let during = feed_entries(&scene, "acme", 1).await;
+    assert_eq!(during[0][1], "Sync {span} is down");
+    assert!(during[0][2].starts_with("An outage of Sync {span} began at 2"));
+
+    scene.get("x", &format!("/ping/{}", job.token)).await;
+    let after = feed_entries(&scene, "acme", 2).await;
+    assert_eq!(after[1], during[0]);
+    assert_ne!(after[0][0], after[1][0]);
+    assert!(after[0][2].starts_with("The outage of Sync {span} lasted "));
+
+    for language in Language::ALL {
+        let draft = StatusPageDraft {
+            slug: "renamed".to_owned(),
+            title: "Renamed".to_owned(),
+            monitors: vec!["Jobs/import=Transfer".to_owned()],
+            language: language.as_str().to_owned(),
+            ..StatusPageDraft::default()
+        };
+        let over = Some((saved.id, None));
+        let renamed = scene
+            .engine
+            .save_status_page(Actor::coordinator(), draft, over);
+        renamed.await.unwrap();
+        let entries = feed_entries(&scene, "renamed", 2).await;
+        assert_ne!(entries[0][1], entries[1][1]);
+        for ([id, title, text], former) in entries.iter().zip(&after) {
+            assert_eq!(*id, former[0]);
+            assert!(title.contains("Transfer") && text.contains("Transfer"));
+            assert!(text.ends_with(['.', '。']) && !text.contains('{'), "{text}");
+        }
+    }
     scene.stop().await;
 }

@@ -35,7 +35,10 @@ pub(super) struct Texts {
     uptime_in: String,
     pub(super) no_data: String,
     bar: String,
-    pub(super) outage: String,
+    started_title: String,
+    started_text: String,
+    ended_title: String,
+    ended_text: String,
     outages: String,
     pub(super) not_over: String,
     more: String,
@@ -109,6 +112,29 @@ impl Texts {
 
     pub(super) fn outages(&self, count: usize) -> String {
         self.outages.replace("{count}", &count.to_string())
+    }
+
+    /// The title and text of the feed entry for the start of an outage.
+    pub(super) fn outage_started(&self, name: &str, time: &str) -> (String, String) {
+        // The name is inserted last, because it may contain a placeholder.
+        let fill = |text: &str| text.replace("{time}", time).replace("{name}", name);
+        (fill(&self.started_title), fill(&self.started_text))
+    }
+
+    /// The title and text of the feed entry for the end of an outage.
+    pub(super) fn outage_ended(
+        &self,
+        name: &str,
+        time: &str,
+        length: Duration,
+    ) -> (String, String) {
+        let fill = |text: &str| {
+            let text = text
+                .replace("{time}", time)
+                .replace("{span}", &self.span(length));
+            text.replace("{name}", name)
+        };
+        (fill(&self.ended_title), fill(&self.ended_text))
     }
 
     pub(super) fn more(&self, count: usize) -> String {

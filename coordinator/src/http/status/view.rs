@@ -1,5 +1,6 @@
 //! What a status page shows, in no language yet.
 
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::status_page::{PublicStatus, open_notice};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Daily;
@@ -20,6 +21,7 @@ pub(super) struct View {
 }
 
 pub(super) struct Entry {
+    pub(super) watched: MonitorId,
     pub(super) group: String,
     pub(super) name: String,
     /// The name for use outside its group: prefixed with the group if another entry has the same name.
@@ -35,6 +37,7 @@ impl View {
         // What was removed a moment ago is left out.
         let entries = entries.filter_map(|((entry, standing), daily)| {
             Some(Entry {
+                watched: entry.watched,
                 group: entry.group.clone(),
                 name: entry.name.clone(),
                 label: match one.page.is_ambiguous(entry) && !entry.group.is_empty() {
