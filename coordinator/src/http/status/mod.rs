@@ -22,10 +22,10 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::http::header::{
-    ACCESS_CONTROL_ALLOW_ORIGIN, ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE,
-    LOCATION, VARY, X_CONTENT_TYPE_OPTIONS,
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, VARY,
+    X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
+use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use percent_encoding::percent_decode_str;
@@ -45,6 +45,7 @@ use super::{Hosts, alive, forwarded_host, forwarded_hosts, host_of, named_host};
 use crate::engine::{Handle, PublicPage, Standing};
 
 mod badge;
+mod cors;
 mod document;
 mod feed;
 mod live;
@@ -58,7 +59,6 @@ pub(super) const BELOW: &str = "/status/";
 const FRESH: Duration = Duration::from_secs(60);
 /// Readers of all pages that are told of changes at once; further ones ask by themselves.
 const STREAMS_MAX: usize = 256;
-const CROSS_ORIGIN: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
 
 /// The status pages; cheap to clone.
 #[derive(Clone)]
@@ -135,7 +135,9 @@ impl PublicPages {
         })?;
         let mut response = match request.uri().path().trim_start_matches('/') {
             "health/live" => alive().into_response(),
-            path => self.answer(&one, Place::OwnHost, path, request),
+            path => cors::apply(request.method(), path, || {
+                self.answer(&one, Place::OwnHost, path, request)
+            }),
         };
         if is_forwarded {
             // A shared cache must not serve this response for the dashboard's URL.
@@ -214,17 +216,11 @@ impl PublicPages {
         }
         let asked = request.headers();
         let now = || self.current(one);
-        let open_to_all = |document: Option<&Document>| {
-            let mut response = document.map(|document| document.answer(asked))?;
-            let headers = response.headers_mut();
-            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-            headers.insert(CROSS_ORIGIN, HeaderValue::from_static("cross-origin"));
-            Some(response)
-        };
+        let send = |document: Option<&Document>| document.map(|document| document.answer(asked));
         let found = match path {
-            "" => now().html(place).map(|page| page.answer(asked)),
-            "summary.json" => open_to_all(now().summary()),
-            "feed.atom" => open_to_all(now().feed(&self.0.public_url)),
+            "" => send(now().html(place)),
+            "summary.json" => send(now().summary()),
+            "feed.atom" => send(now().feed(&self.0.public_url)),
             "logo" => logo(one),
             "live" => return live::stream(self, one, request.uri()),
             _ => {
@@ -232,7 +228,7 @@ impl PublicPages {
                 let badge = path.strip_prefix("badge/");
                 let badge = badge.and_then(|name| name.strip_suffix(".svg"));
                 badge.and_then(|name| match badge_days(request.uri()) {
-                    Ok(days) => open_to_all(now().badge(name, group.as_deref(), days).as_ref()),
+                    Ok(days) => send(now().badge(name, group.as_deref(), days).as_ref()),
                     Err(reason) => Some((StatusCode::BAD_REQUEST, reason).into_response()),
                 })
             }
@@ -315,10 +311,10 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     let path = request.uri().path().trim_start_matches(BELOW);
     let (slug, path) = path.split_once('/').unwrap_or((path, ""));
     let found = pages.0.engine.directory().read().status_page(slug).cloned();
-    match found {
+    cors::apply(request.method(), path, || match found {
         Some(one) => pages.answer(&one, Place::Below, path, &request),
         None => not_found(None),
-    }
+    })
 }
 
 /// Relative, so that it holds below every base.

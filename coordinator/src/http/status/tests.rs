@@ -477,3 +477,32 @@ async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_id
     }
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_origins_can_read_responses_and_errors() {
+    let scene = Scene::start().await;
+    scene.heartbeat("import").await;
+    page(&scene, &["import".to_owned()], "Acme").await;
+    for (method, path, status) in [
+        ("GET", "/status/acme/feed.atom", 200),
+        ("GET", "/status/gone/summary.json", 404),
+        ("GET", "/status/gone/feed.atom", 404),
+        ("GET", "/status/acme/badge/gone.svg", 404),
+        ("GET", "/status/acme/badge/import.svg?uptime=x", 400),
+        ("DELETE", "/status/acme/summary.json", 405),
+        ("OPTIONS", "/status/acme/summary.json", 204),
+    ] {
+        let answer = request(&scene, method, path, "origin: https://shop.example").await;
+        let origin = answer.header("access-control-allow-origin");
+        assert_eq!(
+            (answer.status, origin),
+            (status, Some("*")),
+            "{method} {path}"
+        );
+        let allows_headers = answer.header("access-control-allow-headers") == Some("*");
+        assert_eq!(allows_headers, method == "OPTIONS");
+    }
+    let missing = scene.get(HOST, "/badge/gone.svg").await;
+    assert_eq!(missing.header("access-control-allow-origin"), Some("*"));
+    scene.stop().await;
+}
