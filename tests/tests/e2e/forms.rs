@@ -284,3 +284,73 @@ fn a_channel_shows_its_made_secret_once_and_is_not_removed_while_a_route_names_i
     );
     assert_eq!(editor.send(&remove, &[("sure", "yes")]).status, 303);
 }
+
+/// Values that a form cannot represent exactly.
+const AWKWARD: &str = r#"
+channels:
+  - {name: zulu, webhook: {url: "TARGET?key=hunter2", header: {Authorization: "Bearer hunter2"}, template: "{\r\n \"a\": {{ title }} }\n"}}
+  - {name: alpha, slack: {url: "TARGET"}, fallback: zulu}
+  - {name: mike, slack: {url: "TARGET"}}
+monitors:
+  - name: web
+    every: 1h500ms
+    timeout: 750ms
+    labels: {team: " a, b ", empty: ""}
+    notify: [zulu, alpha]
+    http:
+      url: "TARGET?key=hunter2"
+      method: POST
+      body: "\n  one\r\ntwo\rthree\0\n"
+      basic: "ann:hunter2"
+      contains: ["two\r\nlines", " a, b ", "last"]
+  - {name: socket, every: 1h, tcp: {address: "ADDRESS", send: " PING\r\n", expect: " +PONG\n"}}
+heartbeats:
+  - {name: job, every: 1h250ms, grace: 1500ms, labels: {team: " a, b ", x: "y=z"}, notify: [zulu, alpha]}
+  - {name: cron, cron: "0 2 * * 1,3", tz: Asia/Tokyo, grace: 0s}
+routes:
+  - name: pager
+    match: {severity: [info, critical], labels: {team: " a, b "}, monitor: [web, job], event: [resolved, opened]}
+    to: [zulu, alpha]
+    then: [{after: 1500ms, to: [mike]}]
+status_pages:
+  - {name: acme, title: "A,  B", monitors: ["I/O/web=a, b=c", job], language: fr}
+"#;
+
+#[test]
+fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
+    let up = Up::start(&Options::new());
+    let (cli, target) = (up.cli(), Target::start());
+    let url = target.url();
+    let address = url.split('/').nth(2).unwrap();
+    let file = AWKWARD.replace("TARGET", &url).replace("ADDRESS", address);
+    std::fs::write(up.folder().join("awkward.yaml"), file).unwrap();
+    cli.ok(&["apply", "-f", "awkward.yaml"]);
+    let exported = cli.json(&["export"]);
+    let editor = Visit::begin(&up, "editor");
+    for (list, name) in [
+        ("/monitors", "web"),
+        ("/monitors", "socket"),
+        ("/heartbeats", "job"),
+        ("/heartbeats", "cron"),
+        ("/alerts/channels", "zulu"),
+        ("/alerts/channels", "alpha"),
+        ("/alerts/routing", "pager"),
+        ("/publish/pages", "acme"),
+    ] {
+        let submit = |name: &str, typed: &[(&str, &str)]| {
+            let form = format!("{list}/{name}/edit");
+            let saved = editor.send_form(&form, &editor.look(&form), typed);
+            assert_eq!(saved.status, 303, "{form}: {}", saved.body);
+        };
+        let version = || value(&editor.look(&format!("{list}/{name}/edit")), "version");
+        let before = version();
+        submit(name, &[]);
+        assert_eq!(version(), before, "{name}");
+
+        submit(name, &[("name", "renamed")]);
+        submit("renamed", &[("name", name)]);
+        assert_eq!(cli.json(&["export"]), exported, "{name}");
+    }
+    // `export` hides secrets, but `diff` compares them.
+    cli.ok(&["diff", "-f", "awkward.yaml"]);
+}

@@ -70,6 +70,7 @@ impl<'a> Visit<'a> {
 pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
     let (_, form) = page
         .split_once("<form id=\"form\"")
+        .or_else(|| page.split_once("<form id=\"edit\""))
         .expect("it has the form");
     let (mut rest, _) = form.split_once("</form>").expect("the form ends");
     let mut fields = Vec::new();
@@ -81,8 +82,10 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
         };
         let value = match head.split(' ').next() {
             Some("input") => {
-                let is_box = head.contains("type=\"checkbox\"");
+                let is_box = head.contains("type=\"checkbox\"") || head.contains("type=\"radio\"");
                 let value = attribute(head, "value").unwrap_or_default();
+                // Browsers remove line breaks from the value of an input.
+                let value = value.replace(['\r', '\n'], "");
                 (!is_box || head.contains(" checked")).then_some(value)
             }
             Some("textarea") => {
@@ -97,9 +100,10 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
                 rest = after;
                 let mut options = options.split("<option").skip(1);
                 let chosen = options.clone().find(|option| option.contains(" selected"));
-                chosen
-                    .or_else(|| options.next())
-                    .and_then(|option| attribute(option, "value"))
+                chosen.or_else(|| options.next()).and_then(|option| {
+                    let text = option.split(['>', '<']).nth(1);
+                    attribute(option, "value").or(text.map(plain))
+                })
             }
             _ => None,
         };

@@ -18,6 +18,7 @@ use crate::engine::Directory;
 
 mod given;
 mod layout;
+mod untouched;
 
 pub(super) use given::{Given, Sent};
 pub(super) use layout::{Group, Layout, Look, Values, look};
@@ -233,7 +234,16 @@ impl<M: Default + 'static> Form<M> {
                 (case.choose)(&mut message);
             }
         }
+        let filled = stored.map(|stored| (stored, self.filled("", stored, &Lists::default())));
         for leaf in self.leaves() {
+            // An untouched field keeps its stored value. An empty one leaves its key unset.
+            if let Some((stored, filled)) = &filled
+                && !said::<M>(leaf.key, stored).is_empty()
+                && self.is_field_untouched(&leaf, given, filled)
+                && untouched::copy_stored(leaf.key, stored, &mut message)
+            {
+                continue;
+            }
             let way = Way::of(leaf.key, self.layout.look(&leaf.path));
             let mut texts = given.texts(&leaf.path, way, leaf.key);
             let kept = stored.map(|stored| leaf.key.texts(stored));

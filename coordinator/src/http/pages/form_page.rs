@@ -194,6 +194,15 @@ impl<M: Default + 'static> Asking<'_, M> {
         self.form.read(given, stored, problems)
     }
 
+    /// Redirects to the object without saving it, if the form was submitted unchanged.
+    pub(super) fn skip_untouched(&self, given: &Given) -> Option<Response> {
+        let About::Edited(stored) = &self.about else {
+            return None;
+        };
+        let is_untouched = self.form.is_untouched(given, &self.filled(stored));
+        (is_untouched && given.one("name") == stored.name).then(|| see_other(&stored.page))
+    }
+
     /// Whether somebody else saved it after the form was filled.
     pub(super) fn is_late(&self, given: &Given) -> bool {
         matches!(&self.about, About::Edited(stored) if stored.version != version(given))

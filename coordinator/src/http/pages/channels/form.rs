@@ -212,6 +212,14 @@ fn stored(channel: &Channel) -> Stored<v1::Channel> {
 }
 
 async fn take(asking: Asking<'_, v1::Channel>, edited: Option<Channel>, given: Given) -> Response {
+    // Saving a disabled channel enables it again.
+    if edited
+        .as_ref()
+        .is_some_and(|channel| channel.disabled.is_none())
+        && let Some(response) = asking.skip_untouched(&given)
+    {
+        return response;
+    }
     let engine = &asking.pages.site.engine;
     let now = |edited: &Channel| find(engine, &edited.id.to_string()).map(|one| stored(&one));
     let mut problems = Problems::none();

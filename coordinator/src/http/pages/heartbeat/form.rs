@@ -223,7 +223,7 @@ pub(crate) async fn save(
     };
     let given = Given::read(sent);
     let draft = match given.draft() {
-        Ok(draft) => draft,
+        Ok(draft) => given.keep_untouched(draft, &found),
         Err(problems) => return asked.again(Some(&found), given, problems.into()),
     };
     // By its id: its name may change hands meanwhile.

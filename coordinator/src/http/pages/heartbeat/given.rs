@@ -2,7 +2,7 @@
 //!
 //! A form says everything: an empty field is the default, never "as it was".
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::duration;
@@ -118,6 +118,23 @@ impl Given {
             version: heartbeat.version,
             ..given
         }
+    }
+
+    /// Restores what the form cannot represent in fields that were not changed: spaces around label
+    /// values, and the order of the channels.
+    pub(super) fn keep_untouched(
+        &self,
+        mut draft: HeartbeatDraft,
+        stored: &Heartbeat,
+    ) -> HeartbeatDraft {
+        let filled = Self::of(stored);
+        if self.labels.lines().eq(filled.labels.lines()) {
+            draft.labels = Some(stored.spec.labels.clone());
+        }
+        if BTreeSet::from_iter(&self.notify) == BTreeSet::from_iter(&filled.notify) {
+            draft.notify = Some(filled.notify);
+        }
+        draft
     }
 
     /// Whether something of the seldom wanted is given.

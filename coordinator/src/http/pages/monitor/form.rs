@@ -275,6 +275,9 @@ async fn take(
         return asking.answer(&given, &Problems::none());
     }
     let tries = button.is_some() || instead.is_some();
+    if !tries && let Some(response) = asking.skip_untouched(&given) {
+        return response;
+    }
 
     let engine = &asking.pages.site.engine;
     let now = |id: MonitorId| engine.monitor(&id.to_string()).map(|one| stored(&one));

@@ -153,6 +153,9 @@ fn path(route: &Route) -> String {
 }
 
 async fn take(asking: Asking<'_, v1::Route>, edited: Option<RouteId>, given: Given) -> Response {
+    if let Some(response) = asking.skip_untouched(&given) {
+        return response;
+    }
     let engine = &asking.pages.site.engine;
     let now = |id: RouteId| find(engine, &id.to_string()).map(|route| stored(&route));
     let mut problems = Problems::none();

@@ -179,6 +179,9 @@ async fn take(
     edited: Option<StatusPageId>,
     given: Given,
 ) -> Response {
+    if let Some(response) = asking.skip_untouched(&given) {
+        return response;
+    }
     let engine = &asking.pages.site.engine;
     let now = |id: StatusPageId| {
         let now = engine.status_page(&id.to_string());

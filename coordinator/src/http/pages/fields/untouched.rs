@@ -1,0 +1,58 @@
+//! Detects the fields that the user did not change, so that they keep their stored values.
+//!
+//! A form cannot represent every value. Browsers remove line breaks from single-line inputs, normalize
+//! them in text areas and submit checkboxes in display order, and reading a field trims it.
+
+use vigilmon_proto::keys::{Field, Key, ValueType};
+
+use super::given::with_plain_line_ends;
+use super::{Form, Given, Leaf, Way};
+
+impl<M: Default + 'static> Form<M> {
+    /// Whether `sent` is what a browser submits for the unchanged form `filled`.
+    pub(in crate::http::pages) fn is_untouched(&self, sent: &Given, filled: &Given) -> bool {
+        let leaves = self.leaves();
+        leaves
+            .iter()
+            .all(|leaf| self.is_field_untouched(leaf, sent, filled))
+    }
+
+    pub(super) fn is_field_untouched(&self, leaf: &Leaf<M>, sent: &Given, filled: &Given) -> bool {
+        let way = Way::of(leaf.key, self.layout.look(&leaf.path));
+        let submitted = |given: &Given| {
+            let texts = given.texts(&leaf.path, way, leaf.key).into_iter();
+            let texts = texts.map(|text| with_plain_line_ends(&text).replace('\0', "\u{fffd}"));
+            let mut texts: Vec<String> = texts.collect();
+            match way {
+                Way::Line => texts.iter_mut().for_each(|text| text.retain(|c| c != '\n')),
+                Way::Several => texts.sort(),
+                Way::One => texts.retain(|text| text != (leaf.key.default)(&M::default())),
+                Way::Area | Way::Lines | Way::Truth | Way::Steps => {}
+            }
+            texts
+        };
+        submitted(sent) == submitted(filled)
+    }
+}
+
+/// Copies the stored value of a key. Returns `false` if there is none, or if the text of the field
+/// represents it exactly.
+pub(super) fn copy_stored<M: 'static>(key: &Key<M>, stored: &M, message: &mut M) -> bool {
+    fn copy<M, T: Clone>(field: &Field<M, T>, stored: &M, message: &mut M) -> bool {
+        let value = (field.get)(stored).cloned();
+        value.map(|value| (field.set)(message, value)).is_some()
+    }
+    match &key.value {
+        ValueType::Text(field) | ValueType::Body(field) => copy(field, stored, message),
+        ValueType::Texts(field)
+        | ValueType::Names(field)
+        | ValueType::Regions(field)
+        | ValueType::Events(field) => copy(field, stored, message),
+        ValueType::Words(_, field) => copy(field, stored, message),
+        ValueType::Labels(field) => copy(field, stored, message),
+        ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
+            copy(field, stored, message)
+        }
+        _ => false,
+    }
+}
