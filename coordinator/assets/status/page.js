@@ -1,10 +1,14 @@
-// An open status page: hears that something changed, and asks for the page anew. The functions of morph.js
-// stand before this.
+// Keeps an open status page up to date, and shows a banner while it cannot. The functions of morph.js are
+// prepended to this script.
 
 const root = document.getElementById("page");
 const POLL_EVERY = 30000;
+const RETRY_EVERY = 5000;
+const REQUEST_TIMEOUT = 8000;
 // The stream reports changes of state only. Uptime and the length of an open outage change with time.
 const REFRESH_EVERY = 60000;
+// The coordinator renders a page at least once a minute. An older one is a proxy's fallback copy.
+const AGE_MAX = 150000;
 
 // The server writes UTC; here times become the reader's.
 function localize() {
@@ -19,46 +23,76 @@ function localize() {
 }
 
 let requests = 0;
-let newestShown = 0;
+let newestHandled = 0;
+let retry = 0;
+let stream = null;
+let announced = root.dataset.mark;
 
-// With the mark in its address, no proxy answers with an older page.
-async function refresh(mark) {
-  const request = ++requests;
-  const url = new URL(location.href);
-  if (mark) url.searchParams.set("at", mark);
-  const answer = await fetch(url, { cache: "no-cache" });
-  if (answer.status === 404) return location.reload();
-  if (!answer.ok) return;
-  const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-  // Answers may arrive out of order.
-  if (request < newestShown) return;
-  newestShown = request;
+function showStale(isStale) {
+  document.getElementById("stale").hidden = !isStale;
+  document.body.classList.toggle("stale", isStale);
+  clearTimeout(retry);
+  retry = isStale ? setTimeout(() => refresh(announced), RETRY_EVERY) : 0;
+}
+
+// Rejects anything but a status page or our own 404 page, such as the error page of a proxy.
+async function load(url) {
+  const response = await fetch(url, { cache: "no-cache", signal: AbortSignal.timeout(REQUEST_TIMEOUT) });
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (page.getElementById("not-found")) return null;
+  const age = Date.parse(response.headers.get("date")) - Date.parse(page.querySelector("footer time")?.dateTime);
+  if (!page.getElementById("page")?.dataset.mark || age > AGE_MAX) throw new Error("no current page");
+  return page;
+}
+
+// Moves to the new URL of a renamed page, or shows the 404 page of a deleted one.
+async function relocate() {
+  const page = root.dataset.permalink && (await load(root.dataset.permalink));
+  if (!page) return location.reload();
+  location.replace(page.getElementById("page").dataset.slug);
+}
+
+function show(page) {
+  // The content security policy allows only the style that the page was loaded with.
+  const fixedParts = (one) => [one.documentElement.lang, one.querySelector("style[data-page]").textContent].join();
+  if (fixedParts(page) !== fixedParts(document)) return location.reload();
   document.title = page.title;
   document.querySelector("link[rel=icon]").href = page.querySelector("link[rel=icon]").href;
   const now = page.getElementById("page");
-  root.dataset.mark = now.dataset.mark;
+  Object.assign(root.dataset, now.dataset);
   morphChildren(root, now);
   localize();
 }
 
-let stream = null;
-let announced = root.dataset.mark;
-
-// A request that fails is repeated by the timer.
-const update = () => refresh(announced).catch(() => {});
+// With the mark in the URL, no proxy responds with an older page.
+async function refresh(mark) {
+  const request = ++requests;
+  const url = new URL(location.href);
+  if (mark) url.searchParams.set("at", mark);
+  let isStale = false;
+  try {
+    const page = await load(url);
+    // Responses may arrive out of order.
+    if (request < newestHandled) return;
+    await (page ? show(page) : relocate());
+  } catch {
+    if (request < newestHandled) return;
+    isStale = true;
+  }
+  newestHandled = request;
+  showStale(isStale);
+}
 
 function listen() {
   if (stream || document.hidden) return;
   stream = new EventSource(`${root.dataset.live}?since=${encodeURIComponent(root.dataset.mark)}`);
-  stream.addEventListener("changed", (event) => {
-    announced = event.data;
-    update();
-  });
+  stream.addEventListener("changed", (event) => refresh((announced = event.data)));
   stream.addEventListener("error", () => {
-    // Where every place is taken, the page asks now and then instead.
+    // A failed stream does not prove an outage: all streams may be in use.
+    if (!retry) refresh();
     if (stream?.readyState !== EventSource.CLOSED) return;
     hush();
-    setTimeout(() => refresh().catch(() => {}).finally(listen), POLL_EVERY);
+    setTimeout(listen, POLL_EVERY);
   });
 }
 
@@ -67,9 +101,14 @@ function hush() {
   stream = null;
 }
 
-document.addEventListener("visibilitychange", () => (document.hidden ? hush() : listen()));
+document.addEventListener("visibilitychange", () => {
+  if (document.hidden) return hush();
+  refresh(announced);
+  listen();
+});
 addEventListener("pagehide", hush);
 addEventListener("pageshow", listen);
-setInterval(() => stream && update(), REFRESH_EVERY);
+addEventListener("offline", () => refresh());
+setInterval(() => stream && refresh(announced), REFRESH_EVERY);
 localize();
 listen();

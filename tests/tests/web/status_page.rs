@@ -102,3 +102,79 @@ fn a_badge_loads_in_a_page_of_another_origin_and_the_summary_answers_it() {
         browser.eval("window.title ?? null") == "Acme"
     });
 }
+
+/// Waits for a script expression to be true. It must tolerate a page that is still loading.
+fn wait_for(browser: &Browser, expression: &str) {
+    wait::until_true(expression, SOON, || browser.eval(expression) == true);
+}
+
+fn open_page(up: &Up, language: &str) -> Browser {
+    let cli = up.cli();
+    cli.ok(&["heartbeat", "add", "job", "--every", "25h"]);
+    let page = [
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "Jobs/job",
+    ];
+    cli.ok(&[&page[..], &["--language", language]].concat());
+    let browser = Browser::start();
+    browser.open(&up.url("/status/acme"));
+    browser
+}
+
+#[test]
+fn an_open_page_shows_a_banner_while_the_coordinator_is_unreachable() {
+    let options = Options::new();
+    let mut up = Up::start(&options);
+    let browser = open_page(&up, "de");
+    browser.eval("window.same = true");
+    wait_for(&browser, "document.getElementById('stale').hidden");
+
+    up.stop();
+    wait_for(
+        &browser,
+        "document.getElementById('stale').checkVisibility()",
+    );
+    assert!(browser.text("#stale").contains("möglicherweise veraltet"));
+    crate::dashboard::fits(&browser, "the stale page");
+
+    up.start_again(&options);
+    wait_for(&browser, "document.getElementById('stale').hidden");
+    assert_eq!(browser.eval("window.same"), true);
+}
+
+#[test]
+fn an_open_page_follows_edits_a_rename_and_its_deletion() {
+    let up = Up::start(&Options::new());
+    let browser = open_page(&up, "en");
+    let edit = |flag, value| up.cli().ok(&["status-page", "edit", "acme", flag, value]);
+
+    edit("--accent", "#003366");
+    let header = "getComputedStyle(document.querySelector('header') ?? document.documentElement)";
+    wait_for(
+        &browser,
+        &format!("{header}.backgroundColor == 'rgb(0, 51, 102)'"),
+    );
+    edit("--language", "es");
+    wait_for(&browser, "document.documentElement.lang == 'es'");
+    for (file, width) in [("first.svg", 11), ("second.svg", 22)] {
+        let svg = format!("<svg width='{width}' height='9'><circle r='4'/></svg>");
+        std::fs::write(up.folder().join(file), svg).unwrap();
+        edit("--logo", file);
+        wait_for(
+            &browser,
+            &format!("document.querySelector('img')?.naturalWidth == {width}"),
+        );
+    }
+    edit("--rename", "other");
+    wait_for(
+        &browser,
+        "location.pathname == '/status/other' && document.readyState == 'complete'",
+    );
+    up.cli().ok(&["status-page", "remove", "other"]);
+    wait_for(&browser, "document.title == 'Page not found'");
+}

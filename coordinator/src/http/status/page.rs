@@ -10,7 +10,7 @@ use axum::http::header::{
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use sha2::{Digest, Sha256};
 use vigilmon_common::status_page::{
     Post, PublicStatus, StatusPage, Text, notices, open_notice, parts,
@@ -51,6 +51,7 @@ struct Page<'a> {
     lang: &'static str,
     texts: &'static Texts,
     title: &'a str,
+    slug: &'a str,
     headline: &'a str,
     status: &'static str,
     /// What is wrong, by name.
@@ -61,7 +62,10 @@ struct Page<'a> {
     mark: &'a str,
     style: &'a str,
     script: &'static str,
-    has_logo: bool,
+    /// The relative URL of the page by its ID, which survives a rename. Empty on a custom domain.
+    permalink: String,
+    /// A digest of the logo, so that an open page loads a new one.
+    logo_version: Option<String>,
     has_accent: bool,
     notice: Option<Vec<PostShown<'a>>>,
     groups: Vec<Group<'a>>,
@@ -143,6 +147,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
         lang: page.language.as_str(),
         texts,
         title: &page.title,
+        slug: page.slug.as_str(),
         headline: texts.headline(view.measured, last_word),
         status: view.status.as_str(),
         which: which(view),
@@ -151,7 +156,14 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
         mark,
         style: &style,
         script: &SCRIPT,
-        has_logo: page.logo.is_some(),
+        permalink: match below {
+            "" => String::new(),
+            _ => page.id.to_string(),
+        },
+        logo_version: page
+            .logo
+            .as_ref()
+            .map(|logo| URL_SAFE.encode(&Sha256::digest(&logo.bytes)[..6])),
         has_accent: page.accent.is_some(),
         notice: open.map(|notice| notice_shown(notice, texts)),
         groups: groups(view, texts),

@@ -50,6 +50,7 @@ pub(super) struct Texts {
     pub(super) not_found: String,
     pub(super) not_found_text: String,
     pub(super) back: String,
+    pub(super) stale: String,
     decimal: String,
     percent: String,
     unit_days: String,
