@@ -5,6 +5,7 @@ import "./charts.js";
 import "./forms.js";
 import { morphChildren } from "./morph.js";
 import { localize, nameZone } from "./times.js";
+import { canSubmit, discardsOtherInput, hasInput, keepingInput, mustStay, reasonFor, showBlocked } from "./unsaved.js";
 
 const PART = { "x-vigilmon-part": "1" };
 const main = document.getElementById("main");
@@ -21,7 +22,7 @@ function lost(is) {
 function show(html) {
   const template = document.createElement("template");
   template.innerHTML = html;
-  morphChildren(main, template.content);
+  keepingInput(() => morphChildren(main, template.content));
   localize(main);
   const verdict = main.querySelector("h1");
   if (verdict) document.title = `${verdict.textContent.trim()} · Vigilmon`;
@@ -33,6 +34,14 @@ function wrong(count) {
   const shown = document.getElementById("wrong");
   shown.textContent = count;
   shown.hidden = count === "0";
+}
+
+// The URL of the page may contain a name that has changed. The action of its form contains the ID.
+function followRename() {
+  const form = main.querySelector("form[data-kept]");
+  if (!form || new URL(form.action).pathname === location.pathname) return false;
+  history.replaceState(null, "", form.action);
+  return true;
 }
 
 // One question at a time; what comes meanwhile is one more.
@@ -47,15 +56,23 @@ async function refresh() {
       askAgain = false;
       const path = location.pathname + location.search;
       const answer = await fetch(path, { headers: { ...PART, "if-none-match": tag }, cache: "no-store", signal: left.signal });
-      if (answer.status === 401) return location.reload();
+      if (answer.status === 404 && followRename()) {
+        askAgain = true;
+        continue;
+      }
+      if ([401, 403, 404].includes(answer.status)) {
+        if (!mustStay()) return location.reload();
+        showBlocked(reasonFor(answer.status));
+        return lost(false);
+      }
       wrong(answer.headers.get("x-vigilmon-heartbeats"));
       if (answer.status !== 304) {
-        if (!answer.ok && answer.status !== 404) throw new Error(answer.statusText);
-        if (answer.status === 404) return location.reload();
+        if (!answer.ok) throw new Error(answer.statusText);
         tag = answer.headers.get("etag") ?? "";
         show(await answer.text());
       }
       lost(false);
+      showBlocked();
     } while (askAgain);
   } catch {
     lost(!left.signal.aborted);
@@ -75,16 +92,20 @@ function listen() {
     mark = event.data;
     refresh();
   });
-  stream.addEventListener("ended", () => location.reload());
-  stream.addEventListener("open", () => lost(false));
+  stream.addEventListener("ended", reconnect);
+  // A new session may have replaced one that ended.
+  stream.addEventListener("open", () => (document.querySelector("[data-blocked]:not([hidden])") ? refresh() : lost(false)));
   stream.addEventListener("error", () => {
-    lost(true);
-    // A refusal ends the stream for good: ask again later.
-    if (stream?.readyState === EventSource.CLOSED) {
-      hush();
-      setTimeout(() => refresh().then(listen), 5000);
-    }
+    if (stream?.readyState === EventSource.CLOSED) reconnect();
+    else lost(true);
   });
+}
+
+// The browser does not retry a rejected stream, and does not report the cause. A refresh reveals it.
+function reconnect() {
+  hush();
+  refresh();
+  setTimeout(listen, 5000);
 }
 
 function hush() {
@@ -156,8 +177,31 @@ document.addEventListener("submit", async (event) => {
   button.disabled = false;
 });
 
+let isChecking = false;
+let checked = null;
+
+// Submits a form only if the session is valid and its object still exists.
+async function submitChecked(form, submit) {
+  if (isChecking) return;
+  isChecking = true;
+  const ok = await canSubmit(form.matches("[data-kept]") ? form.action : location.href, PART);
+  isChecking = false;
+  if (!ok) return;
+  checked = form;
+  submit();
+  checked = null;
+}
+
 document.addEventListener("submit", (event) => {
-  if (!event.defaultPrevented && event.target.method === "post") leave();
+  const form = event.target;
+  if (event.defaultPrevented || form.method !== "post") return;
+  if (form === checked) return leave();
+  if (discardsOtherInput(form) && !confirm("The text that you typed on this page is not saved. Continue anyway?")) {
+    return event.preventDefault();
+  }
+  if (!hasInput(form)) return leave();
+  event.preventDefault();
+  submitChecked(form, () => form.requestSubmit(event.submitter));
 });
 
 // Copies the text of an element; where the browser does not let us, selects it.
@@ -184,8 +228,10 @@ document.addEventListener("click", (event) => {
   const form = document.getElementById("form");
   if (!link || !form || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
-  const what = Object.assign(document.createElement("input"), { type: "hidden", name: "do", value: "fill" });
-  form.append(what);
-  form.action = link.href;
-  form.submit();
+  submitChecked(form, () => {
+    const what = Object.assign(document.createElement("input"), { type: "hidden", name: "do", value: "fill" });
+    form.append(what);
+    form.action = link.href;
+    form.submit();
+  });
 });

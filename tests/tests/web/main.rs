@@ -8,3 +8,4 @@ mod forms;
 mod heartbeats;
 mod status_page;
 mod status_pages_form;
+mod unsaved_input;

@@ -26,6 +26,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
         ("charts.js", JS, include_str!("../../../assets/charts.js")),
         ("forms.js", JS, include_str!("../../../assets/forms.js")),
         ("morph.js", JS, include_str!("../../../assets/morph.js")),
+        ("unsaved.js", JS, include_str!("../../../assets/unsaved.js")),
         ("times.js", JS, include_str!("../../../assets/times.js")),
         ("enter.js", JS, include_str!("../../../assets/enter.js")),
         (

@@ -1,0 +1,110 @@
+//! Typed input survives restarts, live updates and changes by other users.
+
+use serde_json::json;
+use vigilmon_tests::background::get;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{SOON, fits, sign_in};
+use crate::heartbeats::fill;
+
+const TEXT: &str = "Half a sentence about";
+
+/// A coordinator with the heartbeat `job` and the status page `acme`, and a signed-in browser.
+fn start() -> (Up, Browser, String) {
+    let up = Up::start(&Options::new());
+    let ping = up.cli().ok(&["heartbeat", "add", "job", "--every", "25h"]);
+    up.cli().ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "job",
+    ]);
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    (up, browser, ping.trim().to_owned())
+}
+
+fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
+    wait::until_true(text, SOON, || browser.text(selector).contains(text));
+}
+
+fn value(browser: &Browser, selector: &str) -> serde_json::Value {
+    browser.eval(&format!("document.querySelector('{selector}').value"))
+}
+
+#[test]
+fn a_post_survives_a_restart_and_is_submitted_after_signing_in_again() {
+    let (mut up, browser, _) = start();
+    browser.open(&up.url("/publish/pages/acme"));
+    fill(&browser, &[("text", TEXT)]);
+
+    up.stop();
+    browser.press("#post button.main");
+    wait_for_text(&browser, ".blocked", "cannot be reached");
+    up.start_again(&Options::new());
+    wait_for_text(&browser, ".blocked", "session has ended");
+    browser.press("#post button.main");
+    fits(&browser, "the page without a session");
+    assert_eq!(value(&browser, "#text"), TEXT);
+    assert_eq!(
+        browser.eval("localStorage.length + sessionStorage.length"),
+        0
+    );
+
+    // Sets the cookie, as signing in from another tab does.
+    let link = json!(up.cli().ok(&["sign-in"]).trim());
+    let request = "{ method: 'POST', body: new URLSearchParams() }";
+    assert_eq!(
+        browser.eval(&format!("fetch({link}, {request}).then(it => it.ok)")),
+        true
+    );
+    browser.press("#post button.main");
+    wait_for_text(&browser, ".posts", TEXT);
+}
+
+#[test]
+fn an_edit_survives_a_rename_a_conflict_and_the_deletion_of_its_object() {
+    let (up, browser, _) = start();
+    browser.open(&up.url("/publish/pages/acme/edit"));
+    fill(&browser, &[("title", TEXT)]);
+
+    up.cli()
+        .ok(&["status-page", "edit", "acme", "--rename", "other"]);
+    wait::until_true("the URL no longer has the old name", SOON, || {
+        browser.eval("location.pathname.includes('acme')") == false
+    });
+    browser.press("#form button.main");
+    wait_for_text(&browser, ".too-late", "someone else changed");
+
+    up.cli().ok(&["status-page", "remove", "other"]);
+    wait_for_text(&browser, ".blocked", "no longer exists");
+    assert_eq!(value(&browser, "#title"), TEXT);
+}
+
+#[test]
+fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
+    let (up, browser, ping) = start();
+    get(&format!("{ping}/fail")).unwrap();
+    let id = wait::until("an incident is open", SOON, || {
+        let incidents = up.cli().rows(&["incident", "list"]);
+        Some(incidents.first()?["id"].as_str()?.to_owned())
+    });
+    browser.open(&up.url(&format!("/incidents/{id}")));
+    browser.press(".deeds summary");
+    fill(&browser, &[("note", TEXT)]);
+
+    up.cli().ok(&["incident", "ack", &id]);
+    wait::until_true("the page shows the acknowledgment", SOON, || {
+        !browser.text(".deeds").contains("Acknowledge")
+    });
+    assert_eq!(value(&browser, "details[open] #note"), TEXT);
+
+    get(&ping).unwrap();
+    wait_for_text(&browser, "#rescued:not([hidden])", "no longer available");
+    assert_eq!(value(&browser, "#rescued textarea"), TEXT);
+}
