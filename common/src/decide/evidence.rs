@@ -25,12 +25,21 @@ impl MonitorState {
     /// The evidence of a decision made now; the regions must have been counted now.
     pub(super) fn evidence(&self, decided: &Decided<'_>, now: Time) -> Evidence {
         let (rule, otherwise) = self.wording(decided);
-        let places = 0..self.regions.len();
         Evidence {
             rule,
+            otherwise,
+            ..self.votes(now)
+        }
+    }
+
+    /// The current votes, as evidence without a decision.
+    pub(super) fn votes(&self, now: Time) -> Evidence {
+        let places = 0..self.regions.len();
+        Evidence {
+            rule: String::new(),
             policy: self.rules.policy.to_string(),
             required: self.rules.quorum.required(),
-            otherwise,
+            otherwise: String::new(),
             regions: places
                 .map(|place| self.region_evidence(place, now))
                 .collect(),

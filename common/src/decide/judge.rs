@@ -20,6 +20,7 @@ impl MonitorState {
             self.end_rounds(now);
             self.count_votes(now);
             self.remember(now);
+            self.update_reason(now);
             self.note_down(now, effects);
             self.ask_what_is_due(now, effects);
             for _ in 0..STEPS_MAX {

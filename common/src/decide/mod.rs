@@ -31,6 +31,7 @@ use crate::time::Time;
 
 mod advice;
 mod constants;
+mod current;
 mod evidence;
 mod flapping;
 mod handover;
@@ -86,6 +87,7 @@ pub struct MonitorState {
     is_replaying: bool,
     /// What is durable changed without a transition.
     unsaved: bool,
+    reason_changes: current::ReasonChanges,
     round: Option<Round>,
     recovery: Option<Round>,
     /// Makes nonces differ.
@@ -164,6 +166,7 @@ impl MonitorState {
             durable,
             is_replaying: false,
             unsaved: false,
+            reason_changes: current::ReasonChanges::NONE,
             round: None,
             recovery: None,
             asks: 0,
@@ -278,6 +281,7 @@ impl MonitorState {
         for at in [
             &mut self.settled,
             &mut self.asked_down,
+            &mut self.reason_changes.saved_at,
             &mut self.since,
             &mut self.born,
             &mut self.wake,

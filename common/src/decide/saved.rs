@@ -6,10 +6,14 @@
 //! nothing; left open, it ends when every named region votes Up under the new meaning. The same
 //! holds for a new quorum: what is open then widens, narrows or ends by the rules.
 //!
+//! An open incident takes the new name, type, target, labels and severity, so that its later
+//! notifications describe the monitor that is checked and match the routes that refer to it.
+//!
 //! An incident of which no named region is assigned any more has nobody left to end it, and closes.
 
 use super::region::RegionState;
 use super::rules::Rules;
+use super::scope::severity_in;
 use super::{Activity, Effect, MonitorState};
 use crate::incident::{Author, MonitorFacts, Resolution};
 use crate::monitor::Monitor;
@@ -17,6 +21,11 @@ use crate::time::Time;
 
 impl MonitorState {
     pub(super) fn saved(&mut self, monitor: &Monitor, now: Time, effects: &mut Vec<Effect>) {
+        self.facts = facts_of(monitor);
+        if let Some(incident) = &mut self.durable.incidents.open {
+            let severity = severity_in(incident.scope, monitor.spec.severity);
+            self.unsaved |= incident.set_subject(self.facts.clone(), severity);
+        }
         // Also where a crash came between the pause and its end of the incident.
         let to_close = self.activity == Activity::Active || self.durable.incidents.open.is_some();
         if monitor.paused && to_close {
@@ -35,7 +44,6 @@ impl MonitorState {
             // Other thresholds may be reached already.
             voter.certificate_due = Time::EPOCH;
         }
-        self.facts = facts_of(monitor);
         self.assign(&monitor.spec.regions, now);
         self.close_if_reassigned(now, effects);
         self.judge(now, effects);

@@ -25,7 +25,16 @@ use crate::identity;
 use crate::incident::{
     Author, Incident, IncidentStatus, Resolution, Scope, Subject, TransitionKind,
 };
+use crate::monitor::Severity;
 use crate::time::Time;
+
+/// The severity of an incident of a monitor with this severity.
+pub(super) const fn severity_in(scope: Scope, severity: Severity) -> Severity {
+    match scope {
+        Scope::Global | Scope::System => severity,
+        Scope::Regional => severity.lower(),
+    }
+}
 
 impl MonitorState {
     /// Takes one step of the table; `false` when none is possible. A step may make another
@@ -104,7 +113,7 @@ impl MonitorState {
             ..Incident::new(
                 identity::incident_id(self.epoch, self.id, generation),
                 scope,
-                self.severity_of(scope),
+                severity_in(scope, self.rules.severity),
                 Subject::Monitor(self.facts.clone()),
                 reason,
                 started_at,
@@ -280,9 +289,10 @@ impl MonitorState {
             Scope::Global | Scope::System => (TransitionKind::Widened, Decided::Widened),
             Scope::Regional => (TransitionKind::Narrowed, Decided::Narrowed),
         };
+        self.update_reason(now);
         let evidence = Some(self.evidence(&decided, now));
         self.count_change(now);
-        let severity = self.severity_of(scope);
+        let severity = severity_in(scope, self.rules.severity);
         self.refuted_since = None;
         let incidents = &mut self.durable.incidents;
         if let Some(incident) = &mut incidents.open {
@@ -296,13 +306,6 @@ impl MonitorState {
         }
         if let Some(changed) = incidents.rescoped(kind, since, evidence, now) {
             self.transition(changed, effects);
-        }
-    }
-
-    fn severity_of(&self, scope: Scope) -> crate::monitor::Severity {
-        match scope {
-            Scope::Global | Scope::System => self.rules.severity,
-            Scope::Regional => self.rules.severity.lower(),
         }
     }
 

@@ -154,6 +154,7 @@ impl IncidentLog {
             return;
         };
         open.told.clone_from(&committed.told);
+        open.scheduled.clone_from(&committed.scheduled);
         let mut here = open.transitions.iter_mut().rev();
         if let Some(here) = here.find(|here| here.seq == last.seq) {
             here.evidence.clone_from(&last.evidence);

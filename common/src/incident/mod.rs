@@ -26,10 +26,14 @@ use crate::name::Region;
 use crate::outcome::{OutcomeKind, Reason};
 use crate::time::Time;
 
+mod latest;
 mod log;
+mod scheduled;
 mod up_spans;
 
+pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, Refusal};
+pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
 pub use up_spans::UpSpans;
 
 /// How widely an incident applies.
@@ -146,11 +150,11 @@ pub struct Incident {
     pub severity: Severity,
     /// Open, acknowledged or resolved.
     pub status: IncidentStatus,
-    /// What it is about, as it was when the incident opened.
+    /// What it is about. Edits of the monitor update it until the incident is resolved.
     pub subject: Subject,
     /// The regions it names, sorted. They must all vote Up for it to resolve.
     pub named: Vec<Region>,
-    /// The first deciding reason.
+    /// The reason with which it opened. See also [`Self::current_reason`].
     pub reason: Reason,
     /// The earliest run start among the deciding regions.
     pub started_at: Time,
@@ -170,6 +174,10 @@ pub struct Incident {
     pub told: Vec<NotifiedChannel>,
     /// When the monitor was up while flapping kept it open. Boxed: each monitor and heartbeat has room for an incident.
     pub up_spans: Box<UpSpans>,
+    /// What was observed after it opened.
+    pub latest: Box<Latest>,
+    /// Its notifications that wait in the outbox.
+    pub scheduled: Box<Scheduled>,
 }
 
 impl Incident {
@@ -201,6 +209,8 @@ impl Incident {
             transitions: Vec::new(),
             told: Vec::new(),
             up_spans: Box::default(),
+            latest: Box::default(),
+            scheduled: Box::default(),
         }
     }
 
@@ -252,6 +262,9 @@ impl Incident {
         evidence: Option<Evidence>,
         now: Time,
     ) {
+        if evidence.is_some() || kind == TransitionKind::Resolved {
+            self.latest.evidence = None;
+        }
         self.transitions.push(Transition {
             seq: self.seq() + 1,
             kind,
@@ -283,7 +296,7 @@ impl TransitionKind {
 /// What an incident is about.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Subject {
-    /// A monitor, as it was when the incident opened.
+    /// A monitor or heartbeat.
     Monitor(MonitorFacts),
     /// A cause in Vigilmon itself, such as `region_lost:us-east`.
     System(SystemFacts),

@@ -43,10 +43,13 @@ pub struct Data {
     pub incident: Option<IncidentPart>,
     /// What changed it.
     pub transition: Option<TransitionPart>,
-    /// The monitor as it was when the incident opened; `null` for system incidents.
+    /// The monitor as it was when the notification was created; `null` for system incidents.
     pub monitor: Option<MonitorPart>,
-    /// The first deciding reason.
+    /// The current reason while the incident is open, and the first reason once it is resolved.
     pub reason: Option<ReasonPart>,
+    /// The reason with which the incident opened. Present only if `reason` differs from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_reason: Option<ReasonPart>,
     /// How the assigned regions stood; `null` for system incidents.
     pub regions: Option<RegionsPart>,
     /// The heartbeat's own facts, of heartbeats alone.
@@ -376,7 +379,8 @@ impl Data {
 
 fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data {
     let (monitor, system) = subject(&incident.subject);
-    let evidence = last_evidence(incident);
+    let reason = incident.current_reason();
+    let evidence = incident.current_evidence();
     let heartbeat = evidence.and_then(|evidence| evidence.heartbeat.as_ref());
     let regions = match (&system, heartbeat) {
         (None, None) => evidence.map(regions),
@@ -386,7 +390,8 @@ fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data 
         incident: Some(incident_part(incident, public_url)),
         transition: Some(transition_part(transition)),
         monitor,
-        reason: Some(reason_part(&incident.reason)),
+        reason: Some(reason_part(reason)),
+        first_reason: (*reason != incident.reason).then(|| reason_part(&incident.reason)),
         regions,
         heartbeat: heartbeat.map(HeartbeatPart::of),
         step: None,
@@ -456,12 +461,6 @@ fn subject(subject: &Subject) -> (Option<MonitorPart>, Option<SystemPart>) {
             (None, Some(system))
         }
     }
-}
-
-/// An operator action decides nothing and brings no evidence: the regions stand as last decided.
-fn last_evidence(incident: &Incident) -> Option<&Evidence> {
-    let newest_first = incident.transitions.iter().rev();
-    newest_first.filter_map(|t| t.evidence.as_ref()).next()
 }
 
 fn regions(evidence: &Evidence) -> RegionsPart {

@@ -20,6 +20,7 @@ pub mod matching;
 pub mod message;
 pub mod plan;
 pub mod reminders;
+pub mod reroute;
 pub mod route;
 pub mod routing;
 pub mod row;

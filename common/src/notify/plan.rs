@@ -32,7 +32,7 @@ use crate::notify::channel::event;
 use crate::notify::matching::{Case, Picker, asks_for, extended, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::{matching, reminders, silenced, steps};
+use crate::notify::{matching, reminders, reroute, silenced, steps};
 use crate::time::Time;
 
 mod outage;
@@ -102,6 +102,11 @@ pub fn plan(
         told.filter_map(|told| reminders::plan(1, told.channel, incident, routing, now, ids)),
     );
     rows.extend(later.into_iter().filter(|row| !held.contains(&row.channel)));
+    // A change of scope cancels the rows that were waiting, and so does the resolution.
+    if kind.sets_scope() || !incident.is_open() {
+        incident.scheduled.rows.clear();
+    }
+    reroute::record(incident, &rows);
     rows
 }
 

@@ -37,7 +37,9 @@ pub(super) fn plan(
         incident.last_scoped()?.seq,
     );
     let purpose = Purpose::Reminder(n);
-    let key = notification_key(routing.epoch, &subject, seq, channel, purpose, n);
+    // A configuration change can restart the numbering.
+    let serial = (incident.scheduled.reroutes << 16).wrapping_add(n);
+    let key = notification_key(routing.epoch, &subject, seq, channel, purpose, serial);
     (incident.status == IncidentStatus::Open).then(|| Row {
         purpose,
         event: EVENT.to_owned(),

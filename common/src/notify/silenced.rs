@@ -19,7 +19,7 @@ use crate::notify::channel::event;
 use crate::notify::matching::{Case, Silenced, asks_for, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState};
-use crate::notify::{plan, reminders, steps};
+use crate::notify::{plan, reminders, reroute, steps};
 use crate::time::Time;
 
 /// A row that waits until a time, because of a silence.
@@ -98,6 +98,10 @@ pub fn decide(
 ) -> Vec<Row> {
     let (row, next) = match row.purpose {
         _ if !incident.is_open() => return vec![over(row)],
+        _ if reroute::is_replaced(&row, incident) => {
+            let why = "it was rescheduled after a configuration change";
+            return vec![steps::withdraw(row, why)];
+        }
         Purpose::Reminder(n) => (
             reminders::fire(row, incident, routing, now),
             n.saturating_add(1),
@@ -109,7 +113,9 @@ pub fn decide(
     };
     let is_sent = row.state == RowState::Pending && !row.is_waiting();
     let reminder = is_sent.then(|| reminders::plan(next, row.channel, incident, routing, now, ids));
-    [row].into_iter().chain(reminder.flatten()).collect()
+    let rows: Vec<Row> = [row].into_iter().chain(reminder.flatten()).collect();
+    reroute::record(incident, &rows);
+    rows
 }
 
 /// Asks the incident, then the silences, then the routes, then their steps.

@@ -173,21 +173,16 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
         return withdraw(row, &why);
     }
     let wanted = still_wanted(incident, routing).remove(&row.channel);
-    let (Some(begun), Some(wanted)) = (beginning(incident), wanted) else {
+    let due = wanted
+        .as_ref()
+        .and_then(|wanted| due_at(incident, wanted.first.after, routing, now));
+    let (Some(due), Some(wanted)) = (due, wanted) else {
         return withdraw(row, NO_ROUTE);
     };
     let case = Case::of(incident);
     if let Some(by) = silenced(&case, Some(row.channel), routing, now) {
         return put_off(row, by);
     }
-    // Nobody can take what nobody was told of: steps count from the end of a silence of all channels.
-    let mut from = begun.at;
-    while from <= now
-        && let Some(by) = silenced(&case, None, routing, from)
-    {
-        from = by.until;
-    }
-    let due = from + wanted.first.after;
     if due > now {
         row.last_error.clear();
         return later(row, due);
@@ -204,6 +199,23 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     tell(incident, row.channel, wanted.events);
     row.fallback = fallback(incident, row.channel, routing, now);
     release(row, &body, routing, now)
+}
+
+/// When a step with this delay is due. Nobody can acknowledge an incident before being notified, so
+/// the delay counts from the end of a silence that covers all channels.
+pub(super) fn due_at(
+    incident: &Incident,
+    after: Duration,
+    routing: &Routing,
+    now: Time,
+) -> Option<Time> {
+    let mut from = beginning(incident)?.at;
+    while from <= now
+        && let Some(by) = silenced(&Case::of(incident), None, routing, from)
+    {
+        from = by.until;
+    }
+    Some(from + after)
 }
 
 /// Who gets a copy of what a channel is told late: nobody who knows, and nobody who is silenced.
@@ -251,7 +263,10 @@ fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String>
     Some(why)
 }
 
-fn still_wanted<'a>(incident: &Incident, routing: &'a Routing) -> BTreeMap<ChannelId, Wanted<'a>> {
+pub(super) fn still_wanted<'a>(
+    incident: &Incident,
+    routing: &'a Routing,
+) -> BTreeMap<ChannelId, Wanted<'a>> {
     wanted(&Case::of(incident), routing, |channel| {
         is_told(incident, channel) || routing.tells_own_failure(incident, channel)
     })

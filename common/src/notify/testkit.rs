@@ -134,6 +134,8 @@ pub(super) fn incident(scope: Scope) -> Incident {
         transitions: Vec::new(),
         told: Vec::new(),
         up_spans: Default::default(),
+        latest: Default::default(),
+        scheduled: Default::default(),
     }
 }
 

@@ -84,9 +84,15 @@ pub fn fire(
     routing: &Routing,
     now: Time,
 ) -> Row {
-    let (&RowSubject::Warning(id), Ok(body)) = (&row.subject, Body::from_json(&row.body)) else {
+    let (&RowSubject::Warning(id), Ok(mut body)) = (&row.subject, Body::from_json(&row.body))
+    else {
         return withdraw(row, "the stored warning cannot be read");
     };
+    // The monitor may have been edited during the silence. The target stays the one that was checked.
+    if let Some(part) = &mut body.data.monitor {
+        part.name = monitor.name.to_string();
+        part.labels.clone_from(&monitor.labels);
+    }
     let warning = body.data.warning.as_ref();
     let expires_at = warning.and_then(|warning| warning.expires_at);
     if !state.still_warns((id, row.seq), expires_at) {

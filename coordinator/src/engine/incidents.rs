@@ -1,5 +1,5 @@
 //! Incidents as last committed: the open ones and those closed lately. Owners put them here after
-//! each commit; doors read them.
+//! each commit; doors read them. The reason of an open incident can be newer than its last commit.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};

@@ -24,6 +24,7 @@ mod janitor;
 mod notifier;
 mod owner;
 mod pending_commit;
+mod reroutes;
 mod start;
 mod statuses;
 #[cfg(test)]

@@ -25,6 +25,7 @@ use vigilmon_runtime::fault;
 use super::applied::Ticket;
 use super::context::EngineContext;
 use super::pending_commit::PendingCommit;
+use super::reroutes::Reroutes;
 use crate::store::{Change, RegionResult};
 
 /// Messages that may wait for an owner; senders wait beyond.
@@ -33,15 +34,14 @@ pub(crate) const MAILBOX: usize = 4096;
 const GROUP_MAX: usize = 256;
 /// The longest sleep: a step of the wall clock is noticed within it.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
-/// After a start a step waits so long for agents to say how its monitor stands, and looks again
-/// this often.
+/// After a start or an edit, a due notification waits up to this long for new check results.
 const STEPS_WARM_UP: Duration = Duration::from_secs(90);
-const STEPS_AGAIN: Duration = Duration::from_secs(2);
 /// The stored mark of applied results is at most this old (ARCHITECTURE.md, a check result).
 const MARK_EVERY: Duration = Duration::from_secs(30);
 
 mod inputs;
 mod message;
+mod reroute;
 
 pub(crate) use message::{AgentStatusChange, ShardMessage, views};
 
@@ -82,6 +82,9 @@ pub(crate) struct Owner {
     summaries: Vec<(MonitorId, StatusSummary)>,
     asked_again: HashSet<AgentId>,
     quarantined: Vec<Region>,
+    reroutes: Reroutes,
+    /// Monitors whose incident has a new reason to publish, whether or not it is committed.
+    new_reasons: Vec<MonitorId>,
     /// When the mark of applied results was last stored. Zero after a start or a clock step, so that it is stored
     /// at once: results dated by two clocks must not be replayed together.
     marked_at: Time,
@@ -103,6 +106,8 @@ impl Owner {
             summaries: Vec::new(),
             asked_again: HashSet::new(),
             quarantined: Vec::new(),
+            reroutes: Reroutes::default(),
+            new_reasons: Vec::new(),
             started,
             marked_at: Time::EPOCH,
         }
@@ -186,6 +191,7 @@ impl Owner {
             );
         }
         self.fire_timers(now, &mut out);
+        self.reroute(now, &mut out);
         self.ask();
         self.commit(&mut out, ticket).await?;
         for tell in done {
@@ -271,6 +277,10 @@ impl Owner {
                 }
             }
         }
+        if watched.state.take_reason_change() {
+            self.new_reasons.push(id);
+            out.seen = true;
+        }
         watched.publish_outvoted(&self.context);
         let summary = watched.state.status_summary();
         if summary != watched.summary {
@@ -336,7 +346,14 @@ impl Owner {
     /// Step 4: what is on the disk may be told.
     fn hand_over(&mut self, out: PendingCommit) {
         let summaries = self.summaries.drain(..);
-        out.hand_over(&self.context, || self.context.statuses.put(summaries));
+        let changed = self.new_reasons.drain(..);
+        let incidents = changed.filter_map(|id| self.monitors.get(&id)?.state.incident());
+        out.hand_over(&self.context, || {
+            for incident in incidents {
+                self.context.incidents.put(incident.clone());
+            }
+            self.context.statuses.put(summaries);
+        });
     }
 
     /// Keeps the stored mark of applied results young.

@@ -10,6 +10,7 @@ use vigilmon_common::incident::{ActionKind, Incident, Refusal};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
+use vigilmon_common::notify::reroute::reroute;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Row, RowState, RowSubject};
 use vigilmon_common::notify::{silenced, warnings};
@@ -40,6 +41,8 @@ pub(crate) struct PendingCommit {
     pub(crate) seen: bool,
     /// The routing when the first message was decided on.
     first_routing: Option<Arc<Routing>>,
+    /// Whether the monitor or heartbeat of an open incident was edited.
+    has_edits: bool,
 }
 
 /// How some of `all` stand, or every one.
@@ -78,6 +81,7 @@ impl PendingCommit {
         let before = self.incidents.last();
         if let Some(before) = before.filter(|before| before.id == incident.id) {
             incident.told.clone_from(&before.told);
+            incident.scheduled.clone_from(&before.scheduled);
         }
         let directory = self.routing(context);
         let mut next = || context.rows.next();
@@ -180,6 +184,39 @@ impl PendingCommit {
         Some(self.put(incident))
     }
 
+    /// Adds the notifications that an open incident lacks after a configuration change. Returns the
+    /// incident if there are any, for the state that owns it.
+    pub(crate) fn reroute(
+        &mut self,
+        context: &EngineContext,
+        routing: &Arc<Routing>,
+        open: Option<&Incident>,
+        notify: &[ChannelId],
+        now: Time,
+    ) -> Option<&Incident> {
+        let mut incident = open?.clone();
+        let mut next = || context.rows.next();
+        let rows = reroute(&mut incident, notify, routing, now, &mut next);
+        if rows.is_empty() {
+            return None;
+        }
+        self.first_routing
+            .get_or_insert_with(|| Arc::clone(routing));
+        tracing::info!(
+            incident = %incident.id,
+            notifications = rows.len(),
+            "incident rerouted after a configuration change"
+        );
+        self.rows.extend(rows);
+        Some(self.put(incident))
+    }
+
+    /// Notes an edit during an open incident, which a silence may no longer match.
+    pub(crate) fn incident_edited(&mut self) {
+        self.has_edits = true;
+        self.seen = true;
+    }
+
     fn put(&mut self, incident: Incident) -> &Incident {
         self.seen = true;
         let place = self.incidents.len();
@@ -247,6 +284,9 @@ impl PendingCommit {
             {
                 context.notifier.silence_ended();
             }
+        }
+        if self.has_edits {
+            context.notifier.silence_ended();
         }
         for reply in self.replies {
             reply();

@@ -33,6 +33,7 @@ use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntime};
 use super::incidents::SharedIncidents;
 use super::janitor;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
+use super::reroutes::StoredOutbox;
 use super::statuses::MonitorStatuses;
 use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
@@ -228,13 +229,7 @@ fn start_owners(
     count: usize,
     tasks: &Supervisor,
 ) -> Arc<[mpsc::Sender<ShardMessage>]> {
-    let owners = adopt(
-        context,
-        directory,
-        state.durables.clone(),
-        count,
-        context.clock.now(),
-    );
+    let owners = adopt(context, directory, state, count, context.clock.now());
     let start = |owner: Owner| {
         let (sender, mailbox) = mpsc::channel(MAILBOX);
         let run = owner.run(mailbox, tasks.stop_token());
@@ -247,14 +242,17 @@ fn start_owners(
 fn adopt(
     context: &EngineContext,
     directory: &SharedDirectory,
-    mut durables: BTreeMap<vigilmon_common::id::MonitorId, vigilmon_common::decide::Durable>,
+    stored: &State,
     count: usize,
     now: Time,
 ) -> Vec<Owner> {
     let mut owners: Vec<Owner> = (0..count).map(|_| Owner::new(context.clone())).collect();
+    let (outbox, routing) = (StoredOutbox::new(stored), context.routing.load());
     for monitor in directory.read().monitors() {
-        let durable = durables.remove(&monitor.id).unwrap_or_default();
-        let state = context.monitor_state(monitor, durable, now);
+        let durable = stored.durables.get(&monitor.id).cloned();
+        let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
+        let rows = outbox.rows(state.incident());
+        state.rebuild_scheduled(&monitor.spec, rows, &routing, now);
         owners[owner_of(monitor.id, count)].adopt(Arc::clone(monitor), state);
     }
     owners
@@ -283,6 +281,7 @@ async fn start_heartbeats(
         let durable = durable.cloned().unwrap_or_default();
         owner.adopt(heartbeat, durable, now);
     }
+    owner.rebuild_scheduled(&StoredOutbox::new(state), now);
     owner.begin(state.pinged, state.alive).await?;
     tasks.spawn(
         "heartbeat owner",

@@ -17,6 +17,7 @@ use vigilmon_common::time::Time;
 use super::testkit::{Scene, by, secs};
 use super::{Arrival, SESSION_QUEUE, ToAgent};
 
+mod open_incidents;
 mod uptime;
 
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];

@@ -45,6 +45,7 @@ pub fn incident_to_wire(
         subject: Some(subject_to_wire(&incident.subject)),
         named: incident.named.iter().map(ToString::to_string).collect(),
         reason: Some((&incident.reason).into()),
+        latest_reason: incident.latest.reason.as_ref().map(Into::into),
         start_time: Some(timestamp(incident.started_at)),
         decide_time: Some(timestamp(incident.decided_at)),
         end_time: incident.ended_at.map(timestamp),
@@ -61,7 +62,10 @@ pub fn incident_to_wire(
             .map(|one| transition_to_wire(one, detail))
             .collect(),
         regions: evidence.filter(|e| e.heartbeat.is_none()).map(tally),
-        heartbeat: evidence.and_then(|e| e.heartbeat.as_ref()).map(Into::into),
+        heartbeat: incident
+            .current_evidence()
+            .and_then(|e| e.heartbeat.as_ref())
+            .map(Into::into),
         url,
     }
 }

@@ -33,6 +33,7 @@ mod machines;
 mod mail;
 mod names;
 mod on_call;
+mod open_incidents;
 mod outbound_proxy;
 mod pages;
 mod ping;

@@ -132,14 +132,14 @@ fn name_labels_severity_interval_regions_and_quorum_are_no_meaning() {
 }
 
 #[test]
-fn an_incident_keeps_the_facts_that_it_opened_with() {
+fn an_open_incident_takes_the_new_name() {
     let mut world = is_down();
     world.save(|monitor| monitor.spec.name = Name::parse("web").unwrap());
     let incident = world.state.incident().unwrap();
     let crate::incident::Subject::Monitor(facts) = &incident.subject else {
         panic!()
     };
-    assert_eq!(facts.name, "api");
+    assert_eq!(facts.name, "web");
     assert_eq!(facts.target, "https://api.example.com/health");
 }
 

@@ -18,6 +18,7 @@ use crate::vote::SummaryEntry;
 
 mod clock;
 mod confirmation;
+mod current;
 mod edits;
 mod endings;
 mod enumeration;

@@ -9,7 +9,7 @@ use crate::warning::{Warning, WarningAbout};
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Slow from 1 s on, and as bad as an outage from 3 s on.
-fn timed() -> Monitor {
+pub(super) fn timed() -> Monitor {
     let mut http = HttpSpec::to("https://api.example.com/health".parse().unwrap());
     http.degraded_latency = Some(DegradedLatency {
         warning: secs(1),

@@ -9,7 +9,7 @@ use super::evidence::Decided;
 use crate::heartbeat::Ping;
 use crate::heartbeat::interface::Effect;
 use crate::identity;
-use crate::incident::{Author, Incident, MonitorFacts, Resolution, Scope, Subject};
+use crate::incident::{Author, Incident, Resolution, Scope, Subject};
 use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
@@ -44,13 +44,7 @@ impl HeartbeatState {
             identity::incident_id(self.epoch, self.heartbeat.id, generation),
             Scope::Global,
             spec.severity,
-            Subject::Monitor(MonitorFacts {
-                id: self.heartbeat.id,
-                name: spec.name.as_str().to_owned(),
-                kind: MonitorFacts::HEARTBEAT.to_owned(),
-                target: String::new(),
-                labels: spec.labels.clone(),
-            }),
+            Subject::Monitor(self.subject()),
             self.reason(cause),
             began.min(now).max(not_before),
             now,

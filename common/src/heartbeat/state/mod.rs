@@ -16,6 +16,7 @@ use crate::id::Epoch;
 use crate::incident::{Incident, Refusal};
 use crate::time::Time;
 
+mod current;
 mod downtime;
 mod evidence;
 mod expecting;

@@ -132,6 +132,8 @@ impl HeartbeatState {
             }
         } else if ping.signal.is_failure() && self.durable.incidents.open.is_none() {
             self.open(&Cause::Failed(ping), now, effects);
+        } else if ping.signal.is_failure() {
+            self.failed_again(ping, effects);
         }
         let status = match self.durable.incidents.open {
             Some(_) => HeartbeatStatus::Down,

@@ -24,6 +24,7 @@ impl HeartbeatState {
         let former = std::mem::replace(&mut self.heartbeat, heartbeat.clone());
         self.unsaved |= self.durable.version != heartbeat.version;
         self.durable.version = heartbeat.version;
+        self.unsaved |= self.update_subject();
         let another_schedule = former.spec.schedule != heartbeat.spec.schedule;
         match (former.paused, heartbeat.paused) {
             (_, true) => self.suspend(Resolution::Paused, &Decided::Paused, now, effects),

@@ -59,7 +59,7 @@ impl HeartbeatState {
                     .incidents
                     .open
                     .as_ref()
-                    .map(|i| i.reason.to_string());
+                    .map(|open| self.current_reason(open, now).to_string());
                 reason.unwrap_or_default()
             }
             HeartbeatStatus::Late if durable.muted => {

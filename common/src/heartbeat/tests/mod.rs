@@ -12,6 +12,7 @@ mod availability;
 mod basics;
 mod clocks;
 mod cron;
+mod current;
 mod daylight;
 mod deadlines;
 mod deeds;

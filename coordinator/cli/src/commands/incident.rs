@@ -244,6 +244,13 @@ fn kind(transition: &v1::Transition) -> String {
     format::word(kind.as_str_name(), "TRANSITION_KIND_")
 }
 
+/// The reason that notifications contain: the latest while the incident is open, otherwise the first.
+fn current_reason(incident: &v1::Incident) -> Option<&v1::Reason> {
+    let latest = incident.latest_reason.as_ref();
+    let latest = latest.filter(|_| incident.end_time.is_none());
+    latest.or(incident.reason.as_ref())
+}
+
 fn show(incident: &v1::Incident) -> Vec<String> {
     let mut lines = vec![
         format!(
@@ -255,8 +262,16 @@ fn show(incident: &v1::Incident) -> Vec<String> {
         format::field("ID", &incident.id),
         format::field("Severity", &format::severity(incident.severity)),
     ];
-    let reason = format::reason_text(incident.reason.as_ref());
+    let reason = format::reason_text(current_reason(incident));
     lines.extend(format::wrapped_field("Reason", &reason));
+    if incident.latest_reason.is_some() {
+        let (label, other) = match incident.end_time {
+            None => ("First reason", &incident.reason),
+            Some(_) => ("Last reason", &incident.latest_reason),
+        };
+        let other = format::reason_text(other.as_ref());
+        lines.extend(format::wrapped_field(label, &other));
+    }
     lines.extend(incident.heartbeat.iter().flat_map(facts::lines));
     if !incident.named.is_empty() {
         lines.extend(format::filled("Regions", incident.named.clone(), ", "));
@@ -351,6 +366,7 @@ fn to_json(incident: &v1::Incident) -> Value {
         "url": format::text(&incident.url),
         "named": incident.named,
         "reason": format::reason_json(incident.reason.as_ref()),
+        "latest_reason": format::reason_json(incident.latest_reason.as_ref()),
         "monitor": monitor,
         "system": system,
         "regions": regions,

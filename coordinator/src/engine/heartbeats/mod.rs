@@ -16,6 +16,7 @@ mod intake;
 mod message;
 mod owner;
 mod pings;
+mod reroute;
 mod unobserved;
 
 use tokio::sync::mpsc;

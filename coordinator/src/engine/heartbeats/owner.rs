@@ -23,6 +23,7 @@ use super::{HeartbeatStatuses, Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::OperatorAction;
 use crate::engine::context::EngineContext;
 use crate::engine::pending_commit::{PendingCommit, views};
+use crate::engine::reroutes::{POSTPONE, Reroutes};
 use crate::store::Change;
 
 /// Messages that are applied and committed together.
@@ -63,6 +64,7 @@ pub(crate) struct Owner {
     /// The number of the newest ping.
     pub(super) seq: u64,
     pub(super) unobserved: UnobservedPings,
+    pub(super) reroutes: Reroutes,
     told: watch::Sender<Option<OwnDowntime>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
@@ -93,6 +95,7 @@ impl Owner {
             checkpoint: Checkpoint::new(shown_at),
             seq: 0,
             unobserved: UnobservedPings::new(shown_at),
+            reroutes: Reroutes::default(),
             told,
             effects: Vec::new(),
             summaries: Vec::new(),
@@ -175,6 +178,7 @@ impl Owner {
         // Storing may have taken long.
         self.look(&mut out).await?;
         let all_fired = self.fire(&mut out);
+        self.reroute(&mut out);
         let mark = self.mark_older_than(MARK_EVERY);
         out.changes.extend(mark);
         self.commit(&mut out).await?;
@@ -226,6 +230,10 @@ impl Owner {
         }
         let _ = self.decide(id, Input::Saved(heartbeat), now, out);
         self.unobserved.renamed(id);
+        if self.has_incident(id) {
+            self.reroutes.add(id);
+            out.incident_edited();
+        }
     }
 
     /// Closes what is open; the numbers of pings whose bodies are kept.
@@ -252,6 +260,7 @@ impl Owner {
 
     fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {
         let id = action.monitor;
+        self.refresh_incident(id, now, out);
         let open = self.kept.get(&id).and_then(|kept| {
             let name = kept.state.heartbeat().spec.name.clone();
             Some((kept.state.incident()?.id, name))
@@ -262,6 +271,12 @@ impl Owner {
     }
 
     fn step_due(&mut self, id: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
+        if !self.is_current(id, &self.context.routing.load()) {
+            let next_at = now + POSTPONE;
+            out.row(Row { next_at, ..row });
+            return;
+        }
+        self.refresh_incident(id, now, out);
         let kept = self.kept.get_mut(&id);
         let open = kept.as_ref().and_then(|kept| kept.state.incident());
         let notify = kept

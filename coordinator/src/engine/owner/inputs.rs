@@ -13,9 +13,10 @@ use vigilmon_common::notify::warnings;
 use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
 
-use super::{AgentStatusChange, Owner, STEPS_AGAIN, STEPS_WARM_UP, ShardMessage};
+use super::{AgentStatusChange, Owner, STEPS_WARM_UP, ShardMessage};
 use crate::engine::command::OperatorAction;
 use crate::engine::pending_commit::{PendingCommit, views};
+use crate::engine::reroutes::{POSTPONE, has_current_routes};
 use crate::store::{Change, RegionResult};
 
 impl Owner {
@@ -135,6 +136,11 @@ impl Owner {
             let _ = self.decide(monitor.id, Input::Quarantined(&regions), now, out);
         }
         let _ = self.decide(monitor.id, Input::Saved(&monitor), now, out);
+        let watched = self.monitors.get(&monitor.id);
+        if watched.is_some_and(|watched| watched.state.incident().is_some()) {
+            self.reroutes.add(monitor.id);
+            out.incident_edited();
+        }
     }
 
     fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {
@@ -157,9 +163,17 @@ impl Owner {
         let is_warning = matches!(row.subject, RowSubject::Warning(_));
         let open = watched.state.incident();
         let is_it = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
-        // Nobody has seen it since the start: what it says is as old as the last one.
-        if (is_it || is_warning) && is_early && watched.state.view(now).status == Status::Unknown {
-            let next_at = now + STEPS_AGAIN;
+        let is_unknown = watched.state.status_summary().status == Status::Unknown;
+        let is_current = {
+            let directory = self.context.directory.read();
+            watched.is_current(&directory)
+                && has_current_routes(&self.context.routing.load(), &directory)
+        };
+        if !is_current
+            || (is_it && watched.awaits_results(self.started, now))
+            || (is_warning && is_early && is_unknown)
+        {
+            let next_at = now + POSTPONE;
             out.row(Row { next_at, ..row });
             return;
         }
@@ -175,6 +189,8 @@ impl Owner {
             out.save.insert(monitor);
             return;
         }
+        watched.state.refresh_incident(now);
+        let open = watched.state.incident();
         if let Some(committed) =
             out.step(&self.context, row, open, &watched.monitor.spec.notify, now)
         {

@@ -165,7 +165,7 @@ fn shown(
         scope: incident.scope.as_str(),
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
-        reason: incident.reason.to_string(),
+        reason: incident.current_reason().to_string(),
         regions: regions.collect::<Vec<_>>().join(", "),
         started: When::at(incident.started_at),
         ended: incident.ended_at.map(When::at),

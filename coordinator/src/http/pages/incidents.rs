@@ -46,8 +46,10 @@ impl IncidentRow {
         let why = match (&incident.subject, names.join(", ")) {
             // Its summary is what it is called.
             (Subject::System(_), _) => String::new(),
-            (Subject::Monitor(_), names) if names.is_empty() => incident.reason.to_string(),
-            (Subject::Monitor(_), names) => format!("{} — {names}", incident.reason),
+            (Subject::Monitor(_), names) if names.is_empty() => {
+                incident.current_reason().to_string()
+            }
+            (Subject::Monitor(_), names) => format!("{} — {names}", incident.current_reason()),
         };
         Self {
             id: incident.id.to_string(),

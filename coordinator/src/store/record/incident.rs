@@ -5,8 +5,8 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{
-    AgentEvidence, Evidence, Incident, MonitorFacts, NotifiedChannel, RegionEvidence, Subject,
-    SystemFacts, Transition, UpSpans,
+    AgentEvidence, Evidence, Incident, Latest, MonitorFacts, NotifiedChannel, RegionEvidence,
+    Scheduled, ScheduledKind, ScheduledRow, Subject, SystemFacts, Transition, UpSpans,
 };
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{OutcomeKind, Reason};
@@ -42,6 +42,14 @@ impl Stored for Incident {
             told: self.told.iter().map(told_message).collect(),
             up_spans: self.up_spans.ended.iter().map(span).collect(),
             up_since_ms: millis(self.up_spans.since),
+            latest_reason: self.latest.reason.as_ref().map(reason_message),
+            job_failure: self.latest.job_failure.as_ref().map(reason_message),
+            latest_evidence: self.latest.evidence.as_ref().map(evidence_message),
+            scheduled: self.scheduled.rows.iter().map(scheduled_message).collect(),
+            reroutes: match self.scheduled.is_missing {
+                true => 0,
+                false => self.scheduled.reroutes.saturating_add(1),
+            },
         }
     }
 
@@ -72,6 +80,20 @@ impl Stored for Incident {
             up_spans: Box::new(UpSpans {
                 ended: m.up_spans.iter().map(span).collect(),
                 since: m.up_since_ms.map(time),
+            }),
+            latest: Box::new(Latest {
+                reason: m.latest_reason.map(reason).transpose()?,
+                job_failure: m.job_failure.map(reason).transpose()?,
+                evidence: m.latest_evidence.map(evidence).transpose()?,
+            }),
+            scheduled: Box::new(Scheduled {
+                rows: m
+                    .scheduled
+                    .iter()
+                    .map(scheduled)
+                    .collect::<Result<_, _>>()?,
+                reroutes: m.reroutes.saturating_sub(1),
+                is_missing: m.reroutes == 0,
             }),
         })
     }
@@ -140,14 +162,18 @@ fn transition_message(t: &Transition) -> pb::Transition {
         note: t.note.clone(),
         scope: t.scope.to_string(),
         since_ms: millis(t.since),
-        evidence: t.evidence.as_ref().map(|e| pb::Evidence {
-            rule: e.rule.clone(),
-            policy: e.policy.clone(),
-            required: u32::from(e.required),
-            otherwise: e.otherwise.clone(),
-            regions: e.regions.iter().map(region_message).collect(),
-            heartbeat: e.heartbeat.as_ref().map(heartbeat_message),
-        }),
+        evidence: t.evidence.as_ref().map(evidence_message),
+    }
+}
+
+fn evidence_message(e: &Evidence) -> pb::Evidence {
+    pb::Evidence {
+        rule: e.rule.clone(),
+        policy: e.policy.clone(),
+        required: u32::from(e.required),
+        otherwise: e.otherwise.clone(),
+        regions: e.regions.iter().map(region_message).collect(),
+        heartbeat: e.heartbeat.as_ref().map(heartbeat_message),
     }
 }
 
@@ -253,6 +279,32 @@ fn outcome(text: &str) -> Result<OutcomeKind, Invalid> {
     let known = [Up, Degraded, Down, Inconclusive];
     let found = known.into_iter().find(|o| o.as_str() == text);
     found.ok_or_else(|| Invalid(format!("`{text}` is not a valid outcome")))
+}
+
+fn scheduled_message(row: &ScheduledRow) -> pb::ScheduledRow {
+    pb::ScheduledRow {
+        id: row.id,
+        channel: raw(row.channel.as_bytes()),
+        due_ms: row.due.as_millis(),
+        held: row.kind == ScheduledKind::Held,
+        reminder: match row.kind {
+            ScheduledKind::Reminder(n) => n,
+            ScheduledKind::Held | ScheduledKind::Step => 0,
+        },
+    }
+}
+
+fn scheduled(m: &pb::ScheduledRow) -> Result<ScheduledRow, Invalid> {
+    Ok(ScheduledRow {
+        id: m.id,
+        channel: id(&m.channel, ChannelId::from_bytes)?,
+        due: time(m.due_ms),
+        kind: match (m.held, m.reminder) {
+            (true, _) => ScheduledKind::Held,
+            (false, 0) => ScheduledKind::Step,
+            (false, n) => ScheduledKind::Reminder(n),
+        },
+    })
 }
 
 fn told_message(t: &NotifiedChannel) -> pb::Told {

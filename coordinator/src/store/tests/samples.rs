@@ -13,8 +13,9 @@ use vigilmon_common::id::{
     WarningId,
 };
 use vigilmon_common::incident::{
-    AgentEvidence, Evidence, Incident, IncidentLog, IncidentStatus, MonitorFacts, NotifiedChannel,
-    RegionEvidence, Resolution, Scope, Standing, Subject, Transition, TransitionKind, UpSpans,
+    AgentEvidence, Evidence, Incident, IncidentLog, IncidentStatus, Latest, MonitorFacts,
+    NotifiedChannel, RegionEvidence, Resolution, Scheduled, ScheduledKind, ScheduledRow, Scope,
+    Standing, Subject, Transition, TransitionKind, UpSpans,
 };
 use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
 use vigilmon_common::monitor::{Meaning, Monitor, Severity};
@@ -162,6 +163,27 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         resolved_at: Some(DAY_START + Duration::from_secs(n + 61)),
         resolution: Some(Resolution::Recovered),
         acknowledged_by: Some("ops".to_owned()),
+        latest: Box::new(Latest {
+            reason: Some(reason()),
+            job_failure: Some(reason()),
+            evidence: transition.evidence.clone(),
+        }),
+        scheduled: Box::new(Scheduled {
+            rows: [
+                ScheduledKind::Held,
+                ScheduledKind::Step,
+                ScheduledKind::Reminder(3),
+            ]
+            .map(|kind| ScheduledRow {
+                id: n,
+                channel: channel_id(1),
+                kind,
+                due: DAY_START,
+            })
+            .to_vec(),
+            reroutes: 2,
+            is_missing: false,
+        }),
         transitions: vec![transition],
         up_spans: Box::new(UpSpans {
             ended: vec![(

@@ -31,7 +31,7 @@ pub(super) fn print(all: &[v1::Incident]) {
     }
     let [id, state, started, happened] = HEAD;
     let reasons = all.iter().map(|one| {
-        let reason = format::reason_text(one.reason.as_ref());
+        let reason = format::reason_text(super::current_reason(one));
         output::cut(&reason, room)
     });
     let rows = rows.into_iter().zip(reasons).map(|(row, reason)| {
@@ -59,7 +59,7 @@ fn what(incident: &v1::Incident) -> String {
     let Some(v1::incident::Subject::Monitor(_)) = incident.subject else {
         return name(incident);
     };
-    let reason = incident.reason.as_ref();
+    let reason = super::current_reason(incident);
     let code = reason.map_or("", |reason| reason.code.as_str());
     let is = |of: ReasonCode| code == of.as_str();
     let word = match incident.scope() {

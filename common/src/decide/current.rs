@@ -1,0 +1,134 @@
+//! Keeps the open incident's reason and votes current between transitions.
+
+use std::time::Duration;
+
+use super::MonitorState;
+use super::scope::severity_in;
+use super::voter::Streak;
+use crate::monitor::MonitorSpec;
+use crate::notify::reroute;
+use crate::notify::routing::Routing;
+use crate::notify::row::Row;
+use crate::outcome::Reason;
+use crate::time::Time;
+
+/// How many changes of an incident's reason are committed promptly.
+const PROMPT_SAVES: u8 = 3;
+/// The interval between prompt commits, unless the reason code or the status code has changed.
+const PROMPT_SAVE_INTERVAL: Duration = Duration::from_secs(10);
+/// The interval between all later commits.
+const SAVE_INTERVAL: Duration = Duration::from_mins(5);
+
+/// Limits the commits of a reason that changes with every check, such as one that contains a
+/// measurement. Notifications and readers use the value in memory.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct ReasonChanges {
+    is_unsaved: bool,
+    is_unpublished: bool,
+    saves: u8,
+    pub(super) saved_at: Time,
+}
+
+impl ReasonChanges {
+    pub(super) const NONE: Self = Self {
+        is_unsaved: false,
+        is_unpublished: false,
+        saves: 0,
+        saved_at: Time::EPOCH,
+    };
+
+    /// Whether to commit the reason now. If so, the commit is counted.
+    fn take_save(&mut self, is_new_cause: bool, now: Time) -> bool {
+        let interval = match (self.saves < PROMPT_SAVES, is_new_cause) {
+            (true, true) => Duration::ZERO,
+            (true, false) => PROMPT_SAVE_INTERVAL,
+            (false, _) => SAVE_INTERVAL,
+        };
+        let is_due = self.is_unsaved && now >= self.saved_at + interval;
+        if is_due {
+            self.is_unsaved = false;
+            self.saves = self.saves.saturating_add(1);
+            self.saved_at = now;
+        }
+        is_due
+    }
+}
+
+impl MonitorState {
+    /// Records the current votes in the open incident. Call it before a notification that is not
+    /// caused by a transition, and commit the incident with that notification.
+    pub fn refresh_incident(&mut self, now: Time) {
+        if self.count.down == 0 {
+            return;
+        }
+        let evidence = self.votes(now);
+        if let Some(incident) = &mut self.durable.incidents.open {
+            incident.latest.evidence = Some(evidence);
+        }
+    }
+
+    /// Rebuilds the open incident's record of waiting notifications if an older version stored it
+    /// without one. `outbox` contains the incident's rows.
+    pub fn rebuild_scheduled(
+        &mut self,
+        spec: &MonitorSpec,
+        outbox: &[&Row],
+        routing: &Routing,
+        now: Time,
+    ) {
+        let open = self.durable.incidents.open.as_mut();
+        if let Some(incident) = open.filter(|open| open.scheduled.is_missing) {
+            // Older versions did not apply edits to the incident.
+            let mut edited = incident.clone();
+            edited.set_subject(
+                self.facts.clone(),
+                severity_in(incident.scope, spec.severity),
+            );
+            *incident.scheduled = reroute::rebuild(edited, outbox, &spec.notify, routing, now);
+        }
+    }
+
+    /// Updates the open incident's reason. It is unchanged while no agent is failing.
+    pub(super) fn update_reason(&mut self, now: Time) {
+        let reason = self.prevailing_reason(now).cloned();
+        let Some(incident) = &mut self.durable.incidents.open else {
+            self.reason_changes = ReasonChanges::NONE;
+            return;
+        };
+        let mut is_new_cause = false;
+        if let Some(reason) = reason {
+            let before = incident.current_reason();
+            is_new_cause = (before.code, before.status_code) != (reason.code, reason.status_code);
+            if incident.set_reason(&reason) {
+                self.reason_changes.is_unsaved = true;
+                self.reason_changes.is_unpublished = true;
+            }
+        }
+        self.unsaved |= self.reason_changes.take_save(is_new_cause, now);
+    }
+
+    /// Whether the open incident's reason has changed since the last call. Not every change is
+    /// committed, so the caller must publish the incident to its readers.
+    pub fn take_reason_change(&mut self) -> bool {
+        std::mem::take(&mut self.reason_changes.is_unpublished)
+    }
+
+    /// The reason that most failing agents in the affected regions report. A tie goes to the
+    /// incident's current reason and then to the newest, so regions that disagree do not alternate.
+    fn prevailing_reason(&self, now: Time) -> Option<&Reason> {
+        let incident = self.incident()?;
+        let window = self.rules.window();
+        let failing = self.voters.iter().filter(|voter| {
+            let region = voter.region_index.and_then(|place| self.regions.get(place));
+            voter.is_failing(now, window)
+                && region.is_some_and(|it| it.is_down() && incident.named.contains(&it.name))
+        });
+        let streaks = failing.filter_map(|voter| voter.streak.as_ref());
+        let rank = |streak: &&Streak| {
+            let agreeing = streaks.clone().filter(|it| it.reason == streak.reason);
+            let is_current = streak.reason.as_ref() == Some(incident.current_reason());
+            (agreeing.count(), is_current, streak.started)
+        };
+        streaks.clone().max_by_key(rank)?.reason.as_ref()
+    }
+}

@@ -1,0 +1,66 @@
+//! An incident's record of the notifications that wait in the outbox.
+//!
+//! The incident's owner cannot read the outbox. [`crate::notify::reroute`] uses this record to add
+//! only the notifications that are missing after a configuration change.
+
+use crate::id::ChannelId;
+use crate::time::Time;
+
+/// The notifications that were scheduled since the incident's scope was last set.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Scheduled {
+    /// For each channel, at most one reminder and one other notification.
+    pub rows: Vec<ScheduledRow>,
+    /// How many configuration changes have added notifications. Part of their idempotency keys.
+    pub reroutes: u32,
+    /// Whether the incident was stored by a version that kept no such record. The record is then
+    /// rebuilt at startup.
+    pub is_missing: bool,
+}
+
+/// One waiting outbox row.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct ScheduledRow {
+    /// The row's number in the outbox.
+    pub id: u64,
+    /// The channel that it goes to.
+    pub channel: ChannelId,
+    /// Why it waits.
+    pub kind: ScheduledKind,
+    /// When it is evaluated next.
+    pub due: Time,
+}
+
+/// Why a row waits.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum ScheduledKind {
+    /// It is an immediate notification that a silence holds.
+    Held,
+    /// It is an escalation step.
+    Step,
+    /// It is the nth reminder, from 1.
+    Reminder(u32),
+}
+
+impl ScheduledRow {
+    /// Whether it is a reminder.
+    #[must_use]
+    pub const fn is_reminder(&self) -> bool {
+        matches!(self.kind, ScheduledKind::Reminder(_))
+    }
+}
+
+impl Scheduled {
+    /// A channel's reminder, or its escalation step or held notification.
+    #[must_use]
+    pub fn find(&self, channel: ChannelId, is_reminder: bool) -> Option<ScheduledRow> {
+        let mut rows = self.rows.iter().copied();
+        rows.find(|row| row.channel == channel && row.is_reminder() == is_reminder)
+    }
+
+    /// Removes the row that [`Self::find`] returns.
+    pub(crate) fn remove(&mut self, channel: ChannelId, is_reminder: bool) {
+        self.rows
+            .retain(|row| row.channel != channel || row.is_reminder() != is_reminder);
+    }
+}

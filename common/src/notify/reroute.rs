@@ -1,0 +1,282 @@
+//! Applies configuration changes to open incidents.
+//!
+//! After an edit of a monitor, a heartbeat, a route or a channel, an open incident gets the
+//! notifications that it would have had under the new configuration:
+//!
+//! - A channel that now matches and was not notified receives `incident.opened`, unless a silence
+//!   holds it. This also applies to an acknowledged incident.
+//! - Default routing adds channels only if none was notified. Otherwise, replacing the last route
+//!   would send every open incident to every channel.
+//! - Missing escalation steps and reminders are scheduled, and those that are now due earlier are
+//!   replaced. Steps count from the start of the incident, so an overdue step fires immediately.
+//!
+//! [`reroute`] is idempotent, so the caller may run it after any change and after a restart. It
+//! cancels nothing: a waiting row is evaluated again when it is due, and a notified channel always
+//! receives the resolution. System incidents are not rerouted.
+
+use std::time::Duration;
+
+use crate::id::ChannelId;
+use crate::identity::notification_key;
+use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
+use crate::notify::body::Body;
+use crate::notify::channel::event;
+use crate::notify::matching::{Case, Picker, asks_for, picks, silenced};
+use crate::notify::routing::Routing;
+use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::silenced::{hold, release};
+use crate::notify::{plan, reminders, steps};
+use crate::time::Time;
+
+const OPENED: &str = "incident.opened";
+/// A waiting row is replaced only by one that is due at least this much earlier.
+const REPLACE_MARGIN: Duration = Duration::from_secs(1);
+
+/// Returns the rows that an open incident lacks under this configuration, and records them in the
+/// incident. Commit both together. `notify` is the monitor's own channel list.
+pub fn reroute(
+    incident: &mut Incident,
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<Row> {
+    let applies = incident.is_open() && matches!(incident.subject, Subject::Monitor(_));
+    let Some(seq) = incident.last_scoped().filter(|_| applies).map(|t| t.seq) else {
+        return Vec::new();
+    };
+    let reroutes = incident.scheduled.reroutes;
+    incident.scheduled.reroutes = reroutes.wrapping_add(1);
+    let mut rows = openings(incident, seq, notify, routing, now, ids);
+    record(incident, &rows);
+    if incident.status == IncidentStatus::Open {
+        let mut later = missing_steps(incident, seq, routing, now);
+        later.extend(missing_reminders(incident, routing, now));
+        for row in &mut later {
+            row.id = ids();
+        }
+        record(incident, &later);
+        rows.extend(later);
+    }
+    if rows.is_empty() {
+        incident.scheduled.reroutes = reroutes;
+    }
+    rows
+}
+
+/// Builds the record of waiting rows for an incident that an older version stored without one.
+/// `outbox` contains the incident's own rows.
+///
+/// The notifications that the incident lacks at this point were canceled, or belong to changes made
+/// before the upgrade. They get an entry without a row, so that [`reroute`] never adds them.
+pub(crate) fn rebuild(
+    mut incident: Incident,
+    outbox: &[&Row],
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+) -> Scheduled {
+    *incident.scheduled = Scheduled::default();
+    let seq = incident.last_scoped().map(|t| t.seq);
+    let waiting = outbox
+        .iter()
+        .filter(|row| row.is_waiting() && Some(row.seq) == seq);
+    let waiting: Vec<Row> = waiting.map(|&row| row.clone()).collect();
+    record(&mut incident, &waiting);
+    let mut scheduled = Scheduled::clone(&incident.scheduled);
+    for row in reroute(&mut incident, notify, routing, now, &mut || 0) {
+        let kind = match row.purpose {
+            Purpose::Reminder(n) => ScheduledKind::Reminder(n),
+            Purpose::Held | Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => {
+                ScheduledKind::Held
+            }
+        };
+        let (channel, is_reminder) = (row.channel, kind != ScheduledKind::Held);
+        let known = scheduled.find(channel, is_reminder);
+        scheduled.remove(channel, is_reminder);
+        scheduled.rows.push(ScheduledRow {
+            id: known.map_or(0, |known| known.id),
+            channel,
+            kind,
+            // No later reminder is due earlier than this, so none replaces the entry.
+            due: now,
+        });
+    }
+    scheduled
+}
+
+/// Updates the incident's record of waiting rows with rows that were just created or evaluated.
+pub(super) fn record(incident: &mut Incident, rows: &[Row]) {
+    for row in rows {
+        let (id, channel) = (row.id, row.channel);
+        let is_reminder = matches!(row.purpose, Purpose::Reminder(_));
+        let known = incident.scheduled.find(channel, is_reminder);
+        let kind = match row.purpose {
+            Purpose::Held => Some(ScheduledKind::Held),
+            Purpose::Step => Some(ScheduledKind::Step),
+            Purpose::Reminder(n) => Some(ScheduledKind::Reminder(n)),
+            Purpose::Notice | Purpose::Fallback(_) => None,
+        };
+        if let Some(kind) = kind.filter(|_| row.is_waiting()) {
+            let due = row.next_at;
+            incident.scheduled.remove(channel, is_reminder);
+            incident.scheduled.rows.push(ScheduledRow {
+                id,
+                channel,
+                kind,
+                due,
+            });
+            continue;
+        }
+        // An acknowledgment cancels a held notification. Its entry remains, or the next unrelated
+        // change would send it after all.
+        let is_canceled =
+            row.purpose == Purpose::Held && incident.status == IncidentStatus::Acknowledged;
+        if known.is_some_and(|known| known.id == id) && !is_canceled {
+            incident.scheduled.remove(channel, is_reminder);
+        }
+    }
+}
+
+/// Whether a newer row has replaced this one. The outbox drops such a row unless it was already due.
+pub(super) fn is_replaced(row: &Row, incident: &Incident) -> bool {
+    let is_reminder = matches!(row.purpose, Purpose::Reminder(_));
+    let known = incident.scheduled.find(row.channel, is_reminder);
+    known.is_some_and(|known| known.id > row.id)
+        && incident.last_scoped().is_some_and(|t| t.seq == row.seq)
+}
+
+/// The first notification for each channel that matches and has neither received nor awaits one.
+fn openings(
+    incident: &mut Incident,
+    seq: u32,
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<Row> {
+    if is_default_routed(incident, notify, routing) && !is_unreported(incident) {
+        return Vec::new();
+    }
+    let mut picked = plan::picked(incident, notify, routing);
+    picked.retain(|channel, events| {
+        asks_for(events, event::OPENED) && routing.channels.contains_key(channel)
+    });
+    let mut rows = Vec::new();
+    for (&channel, events) in &picked {
+        if steps::is_told(incident, channel) || is_held(incident, channel) {
+            continue;
+        }
+        let Some(body) = Body::as_it_stands(OPENED, incident, &routing.public_url, now) else {
+            continue;
+        };
+        let row = Row {
+            id: ids(),
+            ..new_row(incident, seq, channel, Purpose::Notice, routing, now)
+        };
+        let mut row = release(row, &body, routing, now);
+        if let Some(by) = silenced(&Case::of(incident), Some(channel), routing, now) {
+            rows.push(hold(row, by));
+            continue;
+        }
+        steps::tell(incident, channel, events.clone());
+        let fallback = steps::fallback(incident, channel, routing, now);
+        row.fallback = fallback.filter(|to| !picked.contains_key(to));
+        rows.push(row);
+    }
+    rows
+}
+
+/// Whether the incident goes to every channel only because there are no routes.
+fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routing) -> bool {
+    let picks = picks(&Case::of(incident), notify, routing);
+    picks.iter().any(|(_, by)| matches!(by, Picker::Default))
+}
+
+/// Whether no channel was notified, and no acknowledgment canceled a held notification.
+fn is_unreported(incident: &Incident) -> bool {
+    let is_canceled = incident.status == IncidentStatus::Acknowledged
+        && incident
+            .scheduled
+            .rows
+            .iter()
+            .any(|row| row.kind == ScheduledKind::Held);
+    !is_canceled
+        && !incident
+            .told
+            .iter()
+            .any(|told| steps::is_told(incident, told.channel))
+}
+
+fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for (channel, wanted) in steps::still_wanted(incident, routing) {
+        let Some(due) = steps::due_at(incident, wanted.first.after, routing, now) else {
+            continue;
+        };
+        let row = Row {
+            next_at: due.max(now),
+            ..new_row(incident, seq, channel, Purpose::Step, routing, now)
+        };
+        if is_needed(&row, incident, routing, now) {
+            rows.push(row);
+        }
+    }
+    rows
+}
+
+fn missing_reminders(incident: &Incident, routing: &Routing, now: Time) -> Vec<Row> {
+    let notified = incident.told.iter().filter(|told| told.opened);
+    let planned = notified.filter_map(|told| {
+        let waiting = incident.scheduled.find(told.channel, true);
+        let n = match waiting.map(|row| row.kind) {
+            Some(ScheduledKind::Reminder(n)) => n,
+            Some(ScheduledKind::Held | ScheduledKind::Step) | None => 1,
+        };
+        reminders::plan(n, told.channel, incident, routing, now, &mut || 0)
+    });
+    planned
+        .filter(|row| is_needed(row, incident, routing, now))
+        .collect()
+}
+
+/// Whether a step or reminder is not scheduled yet, or is scheduled too late.
+fn is_needed(row: &Row, incident: &Incident, routing: &Routing, now: Time) -> bool {
+    // A held notification takes the place of its channel's step and reminder.
+    if is_held(incident, row.channel) {
+        return false;
+    }
+    let is_reminder = matches!(row.purpose, Purpose::Reminder(_));
+    let known = incident.scheduled.find(row.channel, is_reminder);
+    known.is_none_or(|known| {
+        row.next_at + REPLACE_MARGIN <= known.due
+            && silenced(&Case::of(incident), Some(row.channel), routing, now).is_none()
+    })
+}
+
+fn is_held(incident: &Incident, channel: ChannelId) -> bool {
+    let known = incident.scheduled.find(channel, false);
+    known.is_some_and(|row| row.kind == ScheduledKind::Held)
+}
+
+/// A row without a number or a body.
+fn new_row(
+    incident: &Incident,
+    seq: u32,
+    channel: ChannelId,
+    purpose: Purpose,
+    routing: &Routing,
+    now: Time,
+) -> Row {
+    let subject = RowSubject::Incident(incident.id);
+    let reroutes = incident.scheduled.reroutes;
+    let key = notification_key(routing.epoch, &subject, seq, channel, purpose, reroutes);
+    Row {
+        purpose,
+        event: OPENED.to_owned(),
+        ..Row::new(0, key, (subject, seq), channel, now)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,335 @@
+//! Configuration changes during an open incident, and the notifications that follow.
+
+use std::collections::BTreeSet;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::incident::Scope;
+use crate::incident::TransitionKind::{self, Acknowledged, Opened, Resolved};
+use crate::monitor::Severity;
+use crate::notify::channel::Route;
+use crate::notify::row::RowState;
+use crate::notify::silenced::decide;
+use crate::notify::testkit::{START, channel_id, incident, route, routing, step, then};
+use crate::silence::Silence;
+use crate::silence::tests::made;
+
+const MINUTE: Duration = Duration::from_mins(1);
+
+/// An incident and all of its rows. Replaced rows stay, as they do when they are already due.
+struct Outage {
+    incident: Incident,
+    routing: Routing,
+    rows: Vec<Row>,
+    now: Time,
+    last_id: u64,
+}
+
+fn counter(last: &mut u64) -> impl FnMut() -> u64 {
+    move || {
+        *last += 1;
+        *last
+    }
+}
+
+impl Outage {
+    fn new(routes: Vec<Route>) -> Self {
+        Self {
+            incident: Incident {
+                severity: Severity::Warning,
+                ..incident(Scope::Global)
+            },
+            routing: routing(&[1, 2, 3], routes),
+            rows: Vec::new(),
+            now: START,
+            last_id: 0,
+        }
+    }
+
+    fn open(routes: Vec<Route>) -> Self {
+        let mut outage = Self::new(routes);
+        outage.transition(Opened);
+        outage
+    }
+
+    fn silence(&mut self, minutes: u32) -> &mut Silence {
+        let silence = made(&format!("for={minutes}m"), self.now).unwrap();
+        self.routing.silences.push_mut(silence)
+    }
+
+    fn transition(&mut self, kind: TransitionKind) {
+        step(&mut self.incident, kind);
+        let ids = &mut counter(&mut self.last_id);
+        let rows = plan::plan(&mut self.incident, &[], &self.routing, self.now, ids);
+        self.rows.extend(rows);
+    }
+
+    /// Returns the number of new rows.
+    fn reroute(&mut self) -> usize {
+        let before = self.rows.len();
+        let ids = &mut counter(&mut self.last_id);
+        let rows = reroute(&mut self.incident, &[], &self.routing, self.now, ids);
+        self.rows.extend(rows);
+        self.rows.len() - before
+    }
+
+    /// Restarts with the incident as an older version stored it. Returns the number of new rows.
+    fn upgrade(&mut self) -> usize {
+        let outbox: Vec<_> = self.rows.iter().collect();
+        let stored = self.incident.clone();
+        *self.incident.scheduled = rebuild(stored, &outbox, &[], &self.routing, self.now);
+        self.reroute()
+    }
+
+    fn save(&mut self, route: Route) {
+        self.routing.routes.insert(route.id, route);
+        self.reroute();
+    }
+
+    fn until(&mut self, minute: u32) {
+        let end = START + MINUTE * minute;
+        loop {
+            self.rows.sort_by_key(|row| row.next_at);
+            let is_due = |row: &Row| row.is_waiting() && row.next_at <= end;
+            let Some(due) = self.rows.iter().position(is_due) else {
+                self.now = end;
+                return;
+            };
+            let row = self.rows.remove(due);
+            let (now, ids) = (row.next_at, &mut counter(&mut self.last_id));
+            let rows = decide(row, &mut self.incident, &[], &self.routing, now, ids);
+            self.rows.extend(rows);
+        }
+    }
+
+    /// The events sent to a channel, each with its minute.
+    fn sent(&self, channel: u8) -> Vec<(&str, u64)> {
+        let rows = self.rows.iter().filter(|row| {
+            row.channel == channel_id(channel)
+                && row.state == RowState::Pending
+                && !row.is_waiting()
+        });
+        rows.map(|row| {
+            let event = row.event.trim_start_matches("incident.");
+            (event, row.next_at.since(START).as_secs() / 60)
+        })
+        .collect()
+    }
+}
+
+fn critical(route: Route) -> Route {
+    let severity = vec![Severity::Critical];
+    Route { severity, ..route }
+}
+
+fn reminding(minutes: u32, route: Route) -> Route {
+    let remind = Some(MINUTE * minutes);
+    Route { remind, ..route }
+}
+
+#[test]
+fn a_channel_that_starts_to_match_is_notified_once_and_receives_the_resolution() {
+    for is_acknowledged in [false, true] {
+        let mut outage = Outage::open(vec![route(1, &[1]), critical(route(2, &[2]))]);
+        if is_acknowledged {
+            outage.transition(Acknowledged);
+        }
+        outage.until(7);
+        outage.incident.severity = Severity::Critical;
+        assert_eq!([outage.reroute(), outage.reroute()], [1, 0]);
+        outage.until(9);
+        outage.routing.routes = routing(&[], vec![critical(route(3, &[3]))]).routes;
+        outage.incident.severity = Severity::Info;
+        assert_eq!(outage.reroute(), 0);
+        outage.transition(Resolved);
+        assert_eq!(outage.sent(2), [("opened", 7), ("resolved", 9)]);
+        assert_eq!(outage.sent(1).last(), Some(&("resolved", 9)));
+    }
+}
+
+#[test]
+fn a_route_without_the_opened_event_is_not_notified() {
+    let mut outage = Outage::open(vec![route(1, &[1])]);
+    let events = vec![event::RESOLVED.to_owned()];
+    outage.save(Route {
+        events,
+        ..route(2, &[2])
+    });
+    assert_eq!(outage.sent(2), []);
+}
+
+#[test]
+fn a_silence_holds_the_notification_of_a_new_channel() {
+    let mut outage = Outage::open(vec![route(1, &[1])]);
+    outage.silence(40);
+    outage.save(reminding(10, route(2, &[2])));
+    assert_eq!(outage.reroute(), 0);
+    outage.until(55);
+    assert_eq!(outage.sent(2), [("opened", 40), ("reminder", 50)]);
+}
+
+#[test]
+fn a_notification_canceled_by_an_acknowledgment_in_a_silence_stays_canceled() {
+    let mut outage = Outage::new(vec![route(1, &[1])]);
+    outage.silence(40);
+    outage.transition(Opened);
+    outage.transition(Acknowledged);
+    outage.until(50);
+    assert_eq!(outage.reroute(), 0);
+}
+
+#[test]
+fn new_steps_count_from_the_start_of_the_incident() {
+    let mut outage = Outage::open(vec![route(1, &[1])]);
+    outage.until(10);
+    outage.save(then(route(1, &[1]), &[(300, &[2]), (1800, &[3])]));
+    assert_eq!(outage.reroute(), 0);
+    outage.until(99);
+    assert_eq!(outage.sent(2), [("opened", 10)]);
+    assert_eq!(outage.sent(3), [("opened", 30)]);
+}
+
+#[test]
+fn shorter_delays_replace_the_waiting_step_and_reminder() {
+    let mut outage = Outage::open(vec![reminding(50, then(route(1, &[1]), &[(3000, &[2])]))]);
+    outage.until(2);
+    outage.save(reminding(10, then(route(1, &[1]), &[(300, &[2])])));
+    outage.until(60);
+    let reminded = [("opened", 0), ("reminder", 12), ("reminder", 32)];
+    assert_eq!(outage.sent(1), reminded);
+    let escalated = [("opened", 5), ("reminder", 15), ("reminder", 35)];
+    assert_eq!(outage.sent(2), escalated);
+}
+
+#[test]
+fn reminders_that_are_enabled_again_have_new_keys() {
+    let mut outage = Outage::open(vec![reminding(5, route(1, &[1]))]);
+    outage.until(6);
+    outage.save(route(1, &[1]));
+    outage.until(20);
+    outage.save(reminding(5, route(1, &[1])));
+    outage.until(26);
+    let expected = [("opened", 0), ("reminder", 5), ("reminder", 25)];
+    assert_eq!(outage.sent(1), expected);
+    let keys: BTreeSet<_> = outage.rows.iter().map(|row| &row.key).collect();
+    assert_eq!(keys.len(), outage.rows.len());
+}
+
+#[test]
+fn a_fallback_that_is_notified_itself_gets_no_copy() {
+    for (to, fallback) in [(&[2][..], Some(channel_id(3))), (&[2, 3], None)] {
+        let mut outage = Outage::open(vec![route(1, &[1])]);
+        let channel = outage.routing.channels.get_mut(&channel_id(2)).unwrap();
+        channel.fallback = Some(channel_id(3));
+        outage.save(route(2, to));
+        assert_eq!(outage.rows[1].fallback, fallback);
+    }
+}
+
+#[test]
+fn an_upgrade_does_not_send_a_notification_that_an_acknowledgment_canceled() {
+    let mut outage = Outage::new(vec![route(1, &[1])]);
+    outage.silence(40);
+    outage.transition(Opened);
+    outage.transition(Acknowledged);
+    outage.until(50);
+    assert_eq!(outage.upgrade(), 0);
+    outage.save(route(2, &[2]));
+    assert_eq!(outage.sent(1), []);
+    assert_eq!(outage.sent(2), [("opened", 50)]);
+}
+
+#[test]
+fn an_upgrade_keeps_waiting_reminders_steps_and_held_notifications() {
+    let mut outage = Outage::new(vec![reminding(5, then(route(1, &[1, 2]), &[(3000, &[3])]))]);
+    outage.silence(45).channels.push(channel_id(2));
+    outage.transition(Opened);
+    outage.until(20);
+    let scheduled = outage.incident.scheduled.rows.clone();
+    assert_eq!(outage.upgrade(), 0);
+    assert!(
+        scheduled
+            .iter()
+            .all(|row| outage.incident.scheduled.rows.contains(row))
+    );
+    outage.until(50);
+    let reminded = [("reminder", 5), ("reminder", 15), ("reminder", 35)];
+    assert_eq!(outage.sent(1)[1..], reminded);
+    assert_eq!(outage.sent(2), [("opened", 45), ("reminder", 50)]);
+    assert_eq!(outage.sent(3), [("opened", 50)]);
+}
+
+#[test]
+fn an_upgrade_does_not_apply_earlier_route_changes() {
+    let mut outage = Outage::open(vec![route(1, &[1])]);
+    outage.until(20);
+    let edited = reminding(5, then(route(1, &[1, 2]), &[(60, &[3])]));
+    outage.routing.routes.insert(edited.id, edited);
+    assert_eq!(outage.upgrade(), 0);
+    outage.until(30);
+    assert_eq!(outage.reroute(), 0);
+}
+
+#[test]
+fn replacing_the_last_route_does_not_notify_every_channel() {
+    for is_silenced in [false, true] {
+        let mut outage = Outage::new(vec![route(1, &[1])]);
+        if is_silenced {
+            outage.silence(5);
+        }
+        outage.transition(Opened);
+        outage.transition(Acknowledged);
+        outage.until(10);
+        outage.routing.routes.clear();
+        assert_eq!(outage.reroute(), 0);
+        outage.save(route(2, &[2]));
+        assert_eq!(outage.sent(2), [("opened", 10)]);
+        assert_eq!(outage.sent(3), []);
+    }
+}
+
+#[test]
+fn without_routes_only_the_first_channel_is_notified_of_an_open_incident() {
+    let mut outage = Outage::new(Vec::new());
+    outage.routing.channels.clear();
+    outage.transition(Opened);
+    outage.routing = routing(&[1], Vec::new());
+    assert_eq!(outage.reroute(), 1);
+    outage.routing = routing(&[1, 2], Vec::new());
+    assert_eq!(outage.reroute(), 0);
+}
+
+proptest! {
+    #[test]
+    fn after_any_edits_each_matching_channel_has_one_opening_and_one_resolution(
+        edits in prop::collection::vec(
+            (1..4_u8, 1..4_u8, 1..900_u64, prop::option::of(1..9_u32), prop::option::of(1..9_u32)),
+            1..8,
+        ),
+    ) {
+        let mut outage = Outage::open(vec![route(1, &[1])]);
+        let mut matching = [1, 1];
+        for (minute, (to, next, after, remind, silence)) in (1..).zip(edits) {
+            outage.until(minute * 3);
+            if let Some(minutes) = silence {
+                outage.silence(minutes).channels.extend((minutes % 2 == 0).then(|| channel_id(to)));
+            }
+            let remind = remind.map(|minutes| MINUTE * minutes);
+            outage.save(Route { remind, ..then(route(1, &[to]), &[(after, &[next])]) });
+            prop_assert_eq!(outage.reroute(), 0);
+            matching = [to, next];
+        }
+        outage.until(120);
+        outage.transition(Resolved);
+        let keys: BTreeSet<_> = outage.rows.iter().map(|row| &row.key).collect();
+        prop_assert_eq!(keys.len(), outage.rows.len());
+        for channel in 1..4 {
+            let mut events: Vec<_> = outage.sent(channel).iter().map(|(event, _)| *event).collect();
+            events.retain(|event| *event != "reminder");
+            if matching.contains(&channel) || !events.is_empty() {
+                prop_assert_eq!(events, ["opened", "resolved"]);
+            }
+        }
+    }
+}

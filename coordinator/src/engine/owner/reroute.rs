@@ -1,0 +1,64 @@
+//! Applies configuration changes to the open incidents of monitors.
+
+use vigilmon_common::decide::Status;
+use vigilmon_common::time::Time;
+
+use super::{Owner, STEPS_WARM_UP, Watched};
+use crate::engine::directory::Directory;
+use crate::engine::pending_commit::PendingCommit;
+use crate::engine::reroutes::has_current_routes;
+
+impl Watched {
+    /// Whether the owner has received the monitor's last edit.
+    pub(super) fn is_current(&self, directory: &Directory) -> bool {
+        let saved = directory.monitor_by_id(self.monitor.id);
+        saved.is_none_or(|saved| saved.spec == self.monitor.spec)
+    }
+
+    /// Whether no check has confirmed the failure since a recent start or edit. The incident's
+    /// reason may be outdated then, or belong to another target.
+    pub(super) fn awaits_results(&self, started: Time, now: Time) -> bool {
+        let is_recent = |at: Time| (at..at + STEPS_WARM_UP).contains(&now);
+        let summary = self.state.status_summary();
+        let is_unknown = summary.status == Status::Unknown;
+        let was_edited = self.monitor.version > 1 && is_recent(self.monitor.updated_at);
+        (is_unknown && now < started + STEPS_WARM_UP)
+            || (was_edited && (is_unknown || !summary.failing))
+    }
+}
+
+impl Owner {
+    pub(super) fn reroute(&mut self, now: Time, out: &mut PendingCommit) {
+        let routing = self.context.routing.load_full();
+        let all = self.monitors.iter();
+        let open = all.filter_map(|(id, watched)| watched.state.incident().map(|_| *id));
+        let pending = self.reroutes.take(&routing, open);
+        if pending.is_empty() {
+            return;
+        }
+        let directory = self.context.directory.read();
+        let routes_are_current = has_current_routes(&routing, &directory);
+        for id in pending {
+            let Some(watched) = self.monitors.get_mut(&id) else {
+                continue;
+            };
+            let Some(incident) = watched.state.incident() else {
+                continue;
+            };
+            // A flapping monitor that is up for now must not be reported as down.
+            if incident.up_since().is_some()
+                || watched.awaits_results(self.started, now)
+                || !routes_are_current
+                || !watched.is_current(&directory)
+            {
+                self.reroutes.add(id);
+                continue;
+            }
+            watched.state.refresh_incident(now);
+            let (open, notify) = (watched.state.incident(), &watched.monitor.spec.notify);
+            if let Some(committed) = out.reroute(&self.context, &routing, open, notify, now) {
+                watched.state.complete(committed);
+            }
+        }
+    }
+}
