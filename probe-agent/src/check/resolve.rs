@@ -8,6 +8,7 @@
 //! so while a name takes long, the resolver is asked for the root as well. One that answers that
 //! is alive.
 
+mod search;
 mod system;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,10 +18,12 @@ use std::time::Duration;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::{Query, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RecordType};
+use vigilmon_common::monitor::dns::Rcode;
 use vigilmon_common::monitor::http::IpFamily;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
+use self::search::Searched;
 use self::system::{Found, Names, Source, System};
 use super::failure::{self, Failure};
 
@@ -89,16 +92,31 @@ impl Resolver {
                 }
             }
         });
-        let found = found.await.unwrap_or(Err(NetError::Timeout));
+        let Searched {
+            found,
+            expanded,
+            failed_expansion,
+        } = found
+            .await
+            .unwrap_or_else(|_| Searched::of(Err(NetError::Timeout)));
         if alive.is_none() && found.as_ref().is_err_and(is_silence) {
             // The question may be under way already; a new one would take its time again.
             alive = tokio::time::timeout_at(end, watch).await.ok();
         }
-        match found {
-            Ok(found) if found.is_empty() => Err(no_address(host, family)),
-            Ok(found) => Ok(found),
-            Err(error) => Err(failed(host, family, &error, alive == Some(true))),
-        }
+        let host = expanded.as_ref().map_or_else(|| host.to_owned(), shown);
+        let failure = match found {
+            Ok(found) if found.is_empty() => no_address(&host, family),
+            Ok(found) => return Ok(found),
+            Err(error) => failed(&host, family, &error, alive == Some(true)),
+        };
+        Err(match failed_expansion {
+            // The host may come from a redirect and contain a secret, so only the domain is shown.
+            Some(domain) if failure.hint.is_empty() => failure.with_hint(format!(
+                "the lookup in the search domain {domain} failed; if the name belongs to that \
+                 domain, check its DNS servers"
+            )),
+            Some(_) | None => failure,
+        })
     }
 
     /// The first name server of the system that is reached by this version of IP.
@@ -113,46 +131,19 @@ impl Resolver {
         })
     }
 
-    /// Looks for the name itself and below the domains of the search list. The next one counts
-    /// only where the one before does not exist: a name that has no address of one family is no
-    /// reason to ask for another name.
-    async fn search(
-        &self,
-        names: &Names,
-        name: &Name,
-        family: IpFamily,
-        within: Duration,
-    ) -> Found {
-        let mut missing = None;
-        for candidate in names.candidates(name) {
-            match self.lookups(names, &candidate, family, within).await {
-                (Err(error), true) => {
-                    missing.get_or_insert(error);
-                }
-                (found, _) => return found,
-            }
-        }
-        Err(missing.unwrap_or(NetError::NoConnections))
-    }
-
-    /// Asks for both families at once. When one is there the other gets a little more time. Also
-    /// says whether the name was denied for every family that was asked for.
+    /// Queries both address families concurrently. Once one has addresses, the other gets only a
+    /// little more time.
     async fn lookups(
         &self,
         names: &Names,
         name: &Name,
         family: IpFamily,
         within: Duration,
-    ) -> (Found, bool) {
+    ) -> Found {
         let ask = |record| names.ask(name, record, within);
-        let is_missing = |found: &Found| found.as_ref().is_err_and(NetError::is_nx_domain);
-        let one = |found: Found| {
-            let missing = is_missing(&found);
-            (found, missing)
-        };
         match family {
-            IpFamily::V4 => one(ask(RecordType::A).await),
-            IpFamily::V6 => one(ask(RecordType::AAAA).await),
+            IpFamily::V4 => ask(RecordType::A).await,
+            IpFamily::V6 => ask(RecordType::AAAA).await,
             IpFamily::Any => {
                 let (v6, v4) = (ask(RecordType::AAAA), ask(RecordType::A));
                 tokio::pin!(v6, v4);
@@ -166,8 +157,7 @@ impl Resolver {
                         (other, found)
                     }
                 };
-                let missing = is_missing(&v6) && is_missing(&v4);
-                (both(v6, v4), missing)
+                both(v6, v4)
             }
         }
     }
@@ -268,8 +258,12 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
         .with_hint(RESOLVER),
         NetError::Dns(DnsError::ResponseCode(code)) => Failure::down(
             ReasonCode::DnsFailure,
-            format!("{host} cannot be resolved: {code}"),
-        ),
+            format!(
+                "{host} cannot be resolved: the DNS resolver returned {}",
+                Rcode((*code).into())
+            ),
+        )
+        .with_hint("check the domain's DNS servers and, if it uses DNSSEC, its signatures"),
         NetError::Dns(_) => no_address(host, family),
         _ if alive => {
             let text = format!("{host} cannot be resolved: its DNS servers did not respond");
@@ -281,6 +275,11 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
         )
         .with_hint(RESOLVER),
     }
+}
+
+/// A name without its trailing dot.
+fn shown(name: &Name) -> String {
+    name.to_ascii().trim_end_matches('.').to_owned()
 }
 
 fn no_address(host: &str, family: IpFamily) -> Failure {

@@ -36,6 +36,8 @@ const QUESTIONS_MAX: usize = 4096;
 const SERVERS_MAX: usize = 8;
 /// Most domains of the search list that count.
 const SEARCH_MAX: usize = 32;
+/// glibc caps `options ndots` at this value.
+const NDOTS_MAX: usize = 15;
 /// How much of each file is read, in bytes: lists that block advertisements have some megabytes.
 const FILE_MAX: u64 = 32 * 1024 * 1024;
 
@@ -183,7 +185,12 @@ impl Names {
         }
         let mut search: Vec<Name> = Vec::new();
         let domains = conf.get_last_search_or_domain().map(ToOwned::to_owned);
-        for domain in domains.chain(conf.get_system_domain()).take(SEARCH_MAX) {
+        let mut domains: Vec<String> = domains.take(SEARCH_MAX).collect();
+        // As in glibc, the domain of the machine's hostname is only the default.
+        if domains.is_empty() {
+            domains.extend(conf.get_system_domain());
+        }
+        for domain in domains {
             let domain = Name::from_str_relaxed(&domain).ok();
             search.extend(domain.filter(|domain| !domain.is_root() && !search.contains(domain)));
         }
@@ -198,7 +205,7 @@ impl Names {
             addresses: addresses.collect(),
             next_server: source.next_server,
             search,
-            ndots: usize::try_from(conf.ndots).unwrap_or(usize::MAX),
+            ndots: usize::try_from(conf.ndots).map_or(NDOTS_MAX, |ndots| ndots.min(NDOTS_MAX)),
             hosts,
         }
     }

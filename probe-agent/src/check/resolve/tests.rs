@@ -472,3 +472,102 @@ async fn localhost_has_both_families_though_a_file_names_one() {
     let nobody = found("api.example.com").await.unwrap_err();
     assert_eq!(ours(Err(nobody.outcome)), ReasonCode::AgentResolver);
 }
+
+const TARGET: &str = "192.0.2.1";
+const WILDCARD: &str = "198.51.100.9";
+
+fn address(text: &str) -> Says {
+    Says::Addresses(vec![ip(text)])
+}
+
+/// Resolves `host` with the search list `one.test two.test`.
+async fn search(
+    host: &str,
+    ndots: u8,
+    say: impl Fn(&str) -> Says + Send + 'static,
+) -> Result<Vec<IpAddr>, Failure> {
+    let ([socket], conf, port) = servers();
+    serve(socket, move |name, _| say(name));
+    let directory = tempfile::tempdir().unwrap();
+    let conf = format!("{conf}search one.test two.test\noptions ndots:{ndots}\n");
+    // A query outlasts the check, so only the fallback gets past an unresponsive domain.
+    let resolver = Resolver::of(source(directory.path(), &conf, port, 2 * WITHIN), ANSWERED);
+    resolver.resolve(host, IpFamily::Any, WITHIN).await
+}
+
+fn text(failure: &Failure) -> &str {
+    &failure.outcome.reason().unwrap().text
+}
+
+#[tokio::test]
+async fn a_failing_search_domain_does_not_end_the_search() {
+    let failures: [fn() -> Says; 3] = [
+        || Says::Addresses(Vec::new()),
+        || Says::Code(2),
+        || Says::Code(5),
+    ];
+    for fail in failures {
+        for (host, name) in [("api.example", "apiexample"), ("api", "apitwotest")] {
+            let say = move |asked: &str| match asked == name {
+                true => address(TARGET),
+                false => fail(),
+            };
+            assert_eq!(search(host, 5, say).await.unwrap(), [ip(TARGET)], "{host}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_unresponsive_search_domain_leaves_time_for_the_literal_name() {
+    let say = |name: &str| match name {
+        "apiexample" => address(TARGET),
+        _ => Says::Nothing,
+    };
+    assert_eq!(search("api.example", 5, say).await.unwrap(), [ip(TARGET)]);
+}
+
+#[tokio::test]
+async fn the_literal_name_is_next_after_a_refusal_but_not_after_servfail() {
+    for (code, expected) in [(5, TARGET), (2, WILDCARD)] {
+        let say = move |name: &str| match name {
+            "apiexample" => address(TARGET),
+            "apiexampletwotest" => address(WILDCARD),
+            _ => Says::Code(code),
+        };
+        assert_eq!(search("api.example", 5, say).await.unwrap(), [ip(expected)]);
+    }
+}
+
+#[tokio::test]
+async fn a_dotted_name_that_is_queried_first_ends_the_search_only_if_it_exists() {
+    let exists = |name: &str| match name {
+        "apiexample" => Says::Addresses(Vec::new()),
+        _ => address(WILDCARD),
+    };
+    let failure = search("api.example", 1, exists).await.unwrap_err();
+    assert_eq!(text(&failure), "api.example has no address");
+    for code in [2, 5] {
+        let say = move |name: &str| match name {
+            "dbprodonetest" => address(TARGET),
+            _ => Says::Code(code),
+        };
+        assert_eq!(search("db.prod", 1, say).await.unwrap(), [ip(TARGET)]);
+    }
+}
+
+#[tokio::test]
+async fn a_failed_search_reports_the_name_that_was_meant() {
+    let say = |name: &str| match name {
+        "apiexample" | "api" | "apionetest" => Says::Code(3),
+        "apiexampleonetest" => Says::Addresses(Vec::new()),
+        _ => Says::Code(2),
+    };
+    let dotted = search("api.example", 5, say).await.unwrap_err();
+    assert_eq!(text(&dotted), "api.example does not exist");
+    assert!(dotted.hint.contains("domain two.test failed"), "{dotted:?}");
+    let short = search("api", 5, say).await.unwrap_err();
+    assert_eq!(
+        text(&short),
+        "api.two.test cannot be resolved: the DNS resolver returned SERVFAIL"
+    );
+}
