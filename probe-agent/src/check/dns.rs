@@ -23,7 +23,7 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 use vigilmon_runtime::random;
 
 use super::failure::{self, Failure, SystemRoutes};
-use super::resolve::RESOLVER;
+use super::resolve::{RESOLVER, shown};
 use super::trace::{Phase, Trace};
 use super::{Checker, connect, pause};
 use crate::probe::Checked;
@@ -35,6 +35,8 @@ const RESEND_AFTER: Duration = Duration::from_secs(2);
 const DATAGRAM: u16 = 1232;
 /// The largest datagram that is read; some servers send more than they were asked for.
 const DATAGRAM_MAX: usize = 4096;
+/// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
+const ALIASES_MAX: usize = 20;
 
 /// Makes one check.
 pub(super) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> Checked {
@@ -93,21 +95,61 @@ async fn ask(checker: &Checker, spec: &DnsSpec, trace: &mut Trace) -> Result<Ans
     Ok(Answered {
         rcode: Rcode(answer.response_code.into()),
         records: records.collect(),
+        aliases: aliases(&answer, question.queries[0].name()),
+        referral: referral(&answer),
     })
 }
 
+/// Follows the CNAME records of a response from `name`, in whatever order they were sent.
+fn aliases<'a>(response: &'a Message, name: &'a Name) -> Vec<String> {
+    let target_of = |owner: &Name| {
+        response.answers.iter().find_map(|record| match &record.data {
+            RData::CNAME(target) if record.name.eq_ignore_root(owner) => Some(&target.0),
+            _ => None,
+        })
+    };
+    let mut chain = vec![name];
+    let mut last = name;
+    while chain.len() <= ALIASES_MAX
+        && let Some(target) = target_of(last)
+    {
+        let is_loop = chain.contains(&target);
+        chain.push(target);
+        last = target;
+        if is_loop {
+            break;
+        }
+    }
+    chain.into_iter().skip(1).map(shown).collect()
+}
+
+/// The name servers of a referral. An SOA record or the AA flag marks a negative answer instead
+/// (RFC 2308, section 2.2).
+fn referral(response: &Message) -> Vec<String> {
+    let authorities = response.authorities.iter();
+    let has_soa = authorities.clone().any(|record| record.record_type() == RecordType::SOA);
+    if has_soa || response.metadata.authoritative || !response.answers.is_empty() {
+        return Vec::new();
+    }
+    let servers = authorities.filter_map(|record| match &record.data {
+        RData::NS(server) => Some(shown(&server.0)),
+        _ => None,
+    });
+    servers.collect()
+}
+
 fn question(spec: &DnsSpec) -> Result<Message, Failure> {
-    let no_question = |error: &dyn std::fmt::Display| {
-        let text = format!("cannot build a DNS query for {}: {error}", spec.name);
+    let no_question = || {
+        let text = format!("the agent cannot query {} records of {}", spec.record, spec.name);
         Failure::ours(ReasonCode::AgentCapability, text)
     };
-    let mut name = Name::from_ascii(&spec.name).map_err(|error| no_question(&error))?;
+    let mut name = Name::from_ascii(&spec.name).map_err(|_| no_question())?;
     name.set_fqdn(true);
     let record: RecordType = spec
         .record
         .as_str()
         .parse()
-        .map_err(|error| no_question(&error))?;
+        .map_err(|_| no_question())?;
     let mut question = Message::query();
     question.metadata.id = u16::from_be_bytes(random::bytes());
     question.metadata.recursion_desired = true;
@@ -203,8 +245,8 @@ async fn over_tcp(
 }
 
 fn written(question: &Message) -> Result<Vec<u8>, Failure> {
-    question.to_vec().map_err(|error| {
-        let text = format!("cannot encode the DNS query: {error}");
+    question.to_vec().map_err(|_| {
+        let text = "the agent cannot encode the DNS query";
         Failure::ours(ReasonCode::AgentCapability, text)
     })
 }

@@ -277,9 +277,11 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
     }
 }
 
-/// A name without its trailing dot.
-fn shown(name: &Name) -> String {
-    name.to_ascii().trim_end_matches('.').to_owned()
+/// A name in lowercase, without its trailing dot.
+pub(super) fn shown(name: &Name) -> String {
+    let text = name.to_ascii().to_ascii_lowercase();
+    let bare = text.strip_suffix('.').filter(|bare| !bare.is_empty());
+    bare.unwrap_or(&text).to_owned()
 }
 
 fn no_address(host: &str, family: IpFamily) -> Failure {

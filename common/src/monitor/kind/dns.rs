@@ -26,6 +26,7 @@ use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::problem::InvalidWord;
 
 mod draft;
+mod explain;
 mod record;
 
 pub use draft::DnsDraft;
@@ -55,12 +56,17 @@ pub struct DnsSpec {
 }
 
 /// What a name server answered.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Answered {
     /// Its response code.
     pub rcode: Rcode,
     /// The records of the type that was asked for.
     pub records: Vec<Data>,
+    /// The targets of the CNAME chain that starts at the queried name, in order. If the chain is a
+    /// loop, the last target repeats an earlier name.
+    pub aliases: Vec<String>,
+    /// The name servers that the response refers to, if it is a referral instead of an answer.
+    pub referral: Vec<String>,
 }
 
 impl DnsSpec {
@@ -95,7 +101,7 @@ impl DnsSpec {
             assertions: std::iter::once(rcode)
                 .chain(self.answers.iter().map(line))
                 .collect(),
-            hint: String::new(),
+            hint: self.hint(answered),
         }
     }
 
@@ -108,7 +114,7 @@ impl DnsSpec {
         match answered.rcode {
             rcode if rcode == self.rcode => {}
             Rcode::NXDOMAIN => {
-                return down(ReasonCode::DnsNxdomain, format!("{name} does not exist"));
+                return down(ReasonCode::DnsNxdomain, self.nonexistent(answered));
             }
             // It is said to the agent, not about the name.
             Rcode::REFUSED if self.server.is_none() => {
@@ -125,16 +131,17 @@ impl DnsSpec {
             return Ok(());
         }
         if records.is_empty() {
-            return down(
-                ReasonCode::DnsAnswer,
-                format!("{name} has no {record} record"),
-            );
+            return down(ReasonCode::DnsAnswer, self.no_records(answered));
         }
         let Some(missing) = self.answers.iter().find(is_missing) else {
             return Ok(());
         };
         let there = joined(", ", records.iter().map(ToString::to_string));
-        let text = format!("{name} has no {record} record {missing} (got {there})");
+        let via = match answered.aliases.last() {
+            Some(target) if *record != Record::Cname => format!(" through a CNAME to {target}"),
+            Some(_) | None => String::new(),
+        };
+        let text = format!("{name} has no {record} record {missing} (got {there}{via})");
         down(ReasonCode::DnsAnswer, text)
     }
 }
@@ -259,6 +266,8 @@ impl Rcode {
     pub const NOERROR: Self = Self(0);
     /// The server does not understand the question.
     pub const FORMERR: Self = Self(1);
+    /// The server could not resolve the name.
+    pub const SERVFAIL: Self = Self(2);
     /// The name does not exist.
     pub const NXDOMAIN: Self = Self(3);
     /// The server does not answer this question to this client.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hickory_resolver::proto::op::{Message, ResponseCode};
-use hickory_resolver::proto::rr::rdata::{A, TXT};
+use hickory_resolver::proto::rr::rdata::{A, CNAME, NS, TXT};
 use hickory_resolver::proto::rr::{RData, Record};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::monitor::{DnsDraft, KindDraft};
@@ -252,4 +252,75 @@ async fn the_address_policy_holds_for_a_named_server_only() {
         .await;
     assert_eq!(systems.outcome, Outcome::Up);
     assert_eq!(*asked.lock().unwrap(), 1);
+}
+
+/// A server whose response has these CNAME records, each as owner and target.
+fn aliasing(code: ResponseCode, aliases: &'static [(&str, &str)]) -> SocketAddr {
+    name_server(move |question, _| {
+        let mut response = question.clone().into_response();
+        response.metadata.response_code = code;
+        for (owner, target) in aliases {
+            let data = RData::CNAME(CNAME(target.parse().unwrap()));
+            response.add_answer(Record::from_rdata(owner.parse().unwrap(), 60, data));
+        }
+        vec![response.to_vec().unwrap()]
+    })
+}
+
+#[tokio::test]
+async fn a_cname_without_the_requested_record_is_reported() {
+    let one: &[(&str, &str)] = &[("example.com.", "Edge.example.net.")];
+    let unordered: &[(&str, &str)] = &[("b.example.", "c.example."), ("example.com.", "b.example.")];
+    let circular: &[(&str, &str)] = &[("example.com.", "b.example."), ("b.example.", "example.com.")];
+    for (rcode, aliases, code, text, hint) in [
+        (
+            ResponseCode::NoError,
+            one,
+            ReasonCode::DnsAnswer,
+            "example.com: the server returned a CNAME to edge.example.net, without any A record",
+            "--record CNAME --answer edge.example.net",
+        ),
+        (
+            ResponseCode::NXDomain,
+            unordered,
+            ReasonCode::DnsNxdomain,
+            "example.com is a CNAME to c.example (through b.example), which does not exist",
+            "create its target",
+        ),
+        (
+            ResponseCode::NoError,
+            circular,
+            ReasonCode::DnsAnswer,
+            "example.com has a CNAME loop: it points to example.com (through b.example)",
+            "break the loop",
+        ),
+    ] {
+        let checked = ask(aliasing(rcode, aliases)).await;
+        assert_eq!(down(&checked), (code, text));
+        let given = checked.observation.unwrap().hint;
+        assert!(given.contains(hint), "{given}");
+    }
+    let as_hinted = DnsDraft {
+        record: Some("CNAME".to_owned()),
+        answer: Some(vec!["edge.example.net".to_owned()]),
+        ..at(aliasing(ResponseCode::NoError, one))
+    };
+    let checked = checker().check(&spec(as_hinted, AMPLE), AMPLE).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn a_referral_is_not_reported_as_a_missing_record() {
+    let referral = "example.com: the server returned a referral to ns.example.net instead of an answer";
+    for (authoritative, text) in [(false, referral), (true, "example.com has no A record")] {
+        let server = name_server(move |question, _| {
+            let mut response = question.clone().into_response();
+            response.metadata.authoritative = authoritative;
+            let data = RData::NS(NS("ns.example.net.".parse().unwrap()));
+            let zone = "example.com.".parse().unwrap();
+            response.authorities.push(Record::from_rdata(zone, 60, data));
+            vec![response.to_vec().unwrap()]
+        });
+        assert_eq!(down(&ask(server).await), (ReasonCode::DnsAnswer, text));
+    }
 }

@@ -24,6 +24,7 @@ fn answered(rcode: Rcode, ips: &[&str]) -> Answered {
     Answered {
         rcode,
         records: ips.iter().map(data).collect(),
+        ..Answered::default()
     }
 }
 

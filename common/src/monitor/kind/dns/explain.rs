@@ -1,0 +1,89 @@
+//! Reasons and hints that describe what a DNS server returned instead of the expected records.
+
+use super::{Answered, DnsSpec, Rcode};
+
+/// Maximum number of a referral's name servers in a reason.
+const SERVERS_SHOWN: usize = 2;
+
+impl DnsSpec {
+    /// The reason for NXDOMAIN, which refers to the last name of a CNAME chain (RFC 6604).
+    pub(super) fn nonexistent(&self, answered: &Answered) -> String {
+        let name = &self.name;
+        match chain(answered) {
+            Some(chain) => format!("{name} is a CNAME to {chain}, which does not exist"),
+            None => format!("{name} does not exist"),
+        }
+    }
+
+    /// The reason for NOERROR without a record of the requested type.
+    pub(super) fn no_records(&self, answered: &Answered) -> String {
+        let Self { name, record, .. } = self;
+        match chain(answered) {
+            Some(chain) if self.is_loop(answered) => {
+                format!("{name} has a CNAME loop: it points to {chain}")
+            }
+            Some(chain) => {
+                format!("{name}: the server returned a CNAME to {chain}, without any {record} record")
+            }
+            None if answered.referral.is_empty() => format!("{name} has no {record} record"),
+            None => {
+                let shown = answered.referral.len().min(SERVERS_SHOWN);
+                let servers = answered.referral[..shown].join(", ");
+                format!("{name}: the server returned a referral to {servers} instead of an answer")
+            }
+        }
+    }
+
+    /// The fix for a response that failed the check. Empty if the reason is sufficient.
+    pub(super) fn hint(&self, answered: &Answered) -> String {
+        if self.rcode != Rcode::NOERROR {
+            return String::new();
+        }
+        let record = self.record;
+        let is_empty = answered.rcode == Rcode::NOERROR && answered.records.is_empty();
+        match (answered.rcode, answered.aliases.first()) {
+            _ if self.is_loop(answered) && answered.records.is_empty() => {
+                "change one of the CNAME records to break the loop".to_owned()
+            }
+            (Rcode::NXDOMAIN, Some(_)) => {
+                "point the CNAME to an existing name, or create its target".to_owned()
+            }
+            (Rcode::REFUSED, _) if self.server.is_some() => {
+                "check that the server is authoritative for the name, or allows recursive queries \
+                 from the agent"
+                    .to_owned()
+            }
+            (Rcode::REFUSED, _) => {
+                "check the DNS servers in /etc/resolv.conf on the agent's host".to_owned()
+            }
+            (Rcode::SERVFAIL, _) => {
+                "check the zone's DNS servers and, if it uses DNSSEC, its signatures".to_owned()
+            }
+            (_, Some(target)) if is_empty => {
+                let otherwise = match self.server {
+                    Some(_) => "an authoritative server does not follow it into another zone".to_owned(),
+                    None => format!("otherwise, add the {record} record to its target"),
+                };
+                format!("to check the alias, use --record CNAME --answer {target}; {otherwise}")
+            }
+            (_, None) if is_empty && !answered.referral.is_empty() => {
+                "set --server to an authoritative server for the name, or to a recursive resolver"
+                    .to_owned()
+            }
+            _ => String::new(),
+        }
+    }
+
+    fn is_loop(&self, answered: &Answered) -> bool {
+        let split = answered.aliases.split_last();
+        split.is_some_and(|(last, earlier)| *last == self.name || earlier.contains(last))
+    }
+}
+
+/// The end of the CNAME chain and how it was reached: `c.example (through b.example)`.
+fn chain(answered: &Answered) -> Option<String> {
+    Some(match answered.aliases.split_last()? {
+        (last, []) => last.clone(),
+        (last, earlier) => format!("{last} (through {})", earlier.join(", ")),
+    })
+}
