@@ -5,6 +5,7 @@
 //! thresholds that hold where a user says nothing are never more than a quarter of its lifetime:
 //! who renews in time hears nothing.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::duration;
@@ -30,6 +31,79 @@ pub struct Validity {
     pub not_after: Time,
     /// Its beginning.
     pub not_before: Time,
+}
+
+/// The certificate that expires first among those that a check relied on.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Expiry {
+    /// Its validity period.
+    pub validity: Validity,
+    is_ca: bool,
+    name: Option<Arc<str>>,
+}
+
+impl Expiry {
+    /// Maximum length of a name, in characters.
+    const NAME_MAX: usize = 200;
+
+    /// Truncates `name` and removes its control characters. It is empty for the server certificate
+    /// of the monitor's own target.
+    #[must_use]
+    pub fn new(validity: Validity, name: &str, is_ca: bool) -> Self {
+        let printable = name.chars().filter(|c| !c.is_control());
+        let mut name: String = printable.take(Self::NAME_MAX + 1).collect();
+        if name.chars().count() > Self::NAME_MAX {
+            name.pop();
+            name.push('…');
+        }
+        Self {
+            validity,
+            is_ca,
+            name: (!name.is_empty()).then(|| name.into()),
+        }
+    }
+
+    /// Whose certificate it is, such as `login.example.com` or `intermediate CA R3 for
+    /// example.com`. `None` for the server certificate of the monitor's own target.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    /// Whether it is a CA certificate.
+    #[must_use]
+    pub const fn is_ca(&self) -> bool {
+        self.is_ca
+    }
+
+    /// The period that warning thresholds are calculated from. A CA that expires before a
+    /// certificate that it issued is not a scheduled renewal, so its lifetime caps no threshold.
+    #[must_use]
+    pub const fn warning_period(&self) -> Validity {
+        match self.is_ca {
+            true => Validity {
+                not_after: self.validity.not_after,
+                not_before: Time::EPOCH,
+            },
+            false => self.validity,
+        }
+    }
+}
+
+impl From<Validity> for Expiry {
+    fn from(validity: Validity) -> Self {
+        Self::new(validity, "", false)
+    }
+}
+
+/// [`valid_until`], followed by the certificate's [name](Expiry::name) unless that is empty.
+#[must_use]
+pub fn describe(not_after: Time, name: &str, now: Time) -> String {
+    let valid = valid_until(not_after, now);
+    match name {
+        "" => valid,
+        name => format!("{valid} ({name})"),
+    }
 }
 
 /// The whole days until a certificate ends.
@@ -224,6 +298,22 @@ mod tests {
         ] {
             assert_eq!(valid_until(end, end - left), said);
         }
+    }
+
+    #[test]
+    fn the_lifetime_of_a_ca_does_not_cap_the_default_thresholds() {
+        let reached = |is_ca| {
+            let expiry = Expiry::new(certificate(3), "", is_ca);
+            ExpiryWarnings::default().reached(expiry.warning_period(), START)
+        };
+        assert_eq!((reached(false), reached(true)), (None, Some(DAY * 7)));
+    }
+
+    #[test]
+    fn a_certificate_name_is_one_bounded_line() {
+        let expiry = Expiry::new(certificate(3), &"ä\n".repeat(500), true);
+        let expected = format!("{}…", "ä".repeat(Expiry::NAME_MAX));
+        assert_eq!(expiry.name(), Some(expected.as_str()));
     }
 
     #[test]

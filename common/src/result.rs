@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::certificate::Validity;
+use crate::certificate::Expiry;
 use crate::id::{AgentId, MonitorId};
 use crate::monitor::Meaning;
 use crate::outcome::Outcome;
@@ -87,5 +87,5 @@ pub struct CheckResult {
     pub observation: Option<Box<Observation>>,
     /// Of the certificates that the check took, the one that ends first. It is decided on when the
     /// result comes; stores do not keep it.
-    pub certificate: Option<Validity>,
+    pub certificate: Option<Expiry>,
 }

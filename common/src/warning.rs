@@ -28,6 +28,8 @@ pub struct Warning {
     pub at: Time,
     /// What was seen.
     pub reason: Reason,
+    /// Whose certificate expires, unless it is the server certificate of the monitor's own target.
+    pub certificate: Option<String>,
     /// The monitor.
     pub monitor: MonitorFacts,
     /// The channels that heard of it before: they hear of its end.

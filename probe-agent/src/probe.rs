@@ -4,7 +4,7 @@ use std::future::Future;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vigilmon_common::certificate::Validity;
+use vigilmon_common::certificate::Expiry;
 use vigilmon_common::monitor::CAPABILITIES;
 use vigilmon_common::outcome::{Outcome, Reason};
 use vigilmon_common::result::{Observation, Phases};
@@ -22,7 +22,7 @@ pub struct Checked {
     /// What else it saw; present for everything but a plain `Up`.
     pub observation: Option<Box<Observation>>,
     /// Of the certificates that it took, the one that ends first.
-    pub certificate: Option<Validity>,
+    pub certificate: Option<Expiry>,
     /// The addresses that it tried, where none of them answered at all.
     pub unanswered: Vec<IpAddr>,
 }

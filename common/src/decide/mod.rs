@@ -331,7 +331,11 @@ impl MonitorState {
         };
         let window = self.rules.window();
         // What comes later than that may tell of a certificate that was renewed since.
-        if let Some(certificate) = result.certificate.filter(|_| now < started + window) {
+        if let Some(certificate) = result
+            .certificate
+            .as_ref()
+            .filter(|_| now < started + window)
+        {
             self.certificate_seen(at, certificate, now, effects);
         }
         let up = result.outcome == Outcome::Up;

@@ -84,6 +84,8 @@ pub struct View {
     pub regions: Vec<RegionView>,
     /// When the certificate of its target ends; of several the first.
     pub certificate_expires_at: Option<Time>,
+    /// Whose certificate that is. Empty for the server certificate of the monitor's own target.
+    pub certificate_name: String,
 }
 
 /// How a region stands on a monitor.
@@ -131,6 +133,7 @@ impl MonitorState {
             failing_since: self.failing_since,
             regions: places.map(|place| self.region_view(place, now)).collect(),
             certificate_expires_at: self.certificate_expires_at(),
+            certificate_name: self.certificate_name().to_owned(),
         }
     }
 
@@ -220,11 +223,7 @@ impl MonitorState {
     }
 
     pub(super) fn certificate_expires_at(&self) -> Option<Time> {
-        // An agent that is away has not seen a renewal.
-        let connected = self.voters.iter().filter(|one| one.can_be_asked());
-        connected
-            .filter_map(|one| Some(one.certificate?.not_after))
-            .min()
+        Some(self.earliest_certificate()?.validity.not_after)
     }
 }
 

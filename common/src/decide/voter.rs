@@ -12,7 +12,7 @@
 use std::time::Duration;
 
 use super::rules::Rules;
-use crate::certificate::Validity;
+use crate::certificate::Expiry;
 use crate::id::AgentId;
 use crate::name::Region;
 use crate::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
@@ -72,7 +72,7 @@ pub(super) struct Voter {
     pub(super) critical: bool,
     was_critical: bool,
     /// The certificate that it saw last, and when that reaches the next threshold.
-    pub(super) certificate: Option<Validity>,
+    pub(super) certificate: Option<Expiry>,
     pub(super) certificate_due: Time,
     contrary: bool,
     /// Why its newest result was inconclusive, if it was.

@@ -15,7 +15,7 @@
 use std::time::Duration;
 
 use super::{Activity, Effect, MonitorState, Status};
-use crate::certificate::{self, Validity};
+use crate::certificate::{self, Expiry};
 use crate::duration;
 use crate::id::{ChannelId, WarningId};
 use crate::identity;
@@ -166,9 +166,23 @@ impl MonitorState {
             severity: open.severity,
             at: now,
             reason,
+            certificate: None,
             monitor: self.facts.clone(),
             told: open.told.clone(),
         }))
+    }
+
+    /// The certificate that expires first among those that the connected agents saw last. A
+    /// disconnected agent may have missed a renewal.
+    pub(super) fn earliest_certificate(&self) -> Option<&Expiry> {
+        let connected = self.voters.iter().filter(|voter| voter.can_be_asked());
+        let seen = connected.filter_map(|voter| voter.certificate.as_ref());
+        seen.min_by_key(|expiry| expiry.validity)
+    }
+
+    pub(super) fn certificate_name(&self) -> &str {
+        let name = self.earliest_certificate().and_then(Expiry::name);
+        name.unwrap_or_default()
     }
 
     /// Takes the dates of the certificate that a voter saw. Nearly always nothing is due, and this is
@@ -176,15 +190,16 @@ impl MonitorState {
     pub(super) fn certificate_seen(
         &mut self,
         voter: usize,
-        certificate: Validity,
+        expiry: &Expiry,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
         let voter = &mut self.voters[voter];
-        if voter.certificate == Some(certificate) && now < voter.certificate_due {
+        if voter.certificate.as_ref() == Some(expiry) && now < voter.certificate_due {
             return;
         }
-        voter.certificate = Some(certificate);
+        voter.certificate = Some(expiry.clone());
+        let certificate = expiry.warning_period();
         voter.certificate_due = Time::FAR_FUTURE;
         let Some(warnings) = &self.rules.expiry_warnings else {
             return;
@@ -202,6 +217,10 @@ impl MonitorState {
         self.durable.warned.tell(expires_at, threshold);
         let id = identity::warning_id(self.epoch, self.id, "certificate", expires_at, threshold);
         let expires = certificate::expires_in(expires_at, now);
+        let text = match expiry.name() {
+            Some(name) => format!("the certificate of {name} {expires}"),
+            None => format!("the certificate {expires}"),
+        };
         effects.push(Effect::Warning(Box::new(Warning {
             id,
             seq: 1,
@@ -211,10 +230,8 @@ impl MonitorState {
             },
             severity: self.rules.severity.lower(),
             at: now,
-            reason: Reason::new(
-                ReasonCode::CertificateExpiring,
-                format!("the certificate {expires}"),
-            ),
+            reason: Reason::new(ReasonCode::CertificateExpiring, text),
+            certificate: expiry.name().map(str::to_owned),
             monitor: self.facts.clone(),
             told: Vec::new(),
         })));

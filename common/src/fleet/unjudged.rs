@@ -283,6 +283,7 @@ mod tests {
             failing_since: None,
             regions,
             certificate_expires_at: None,
+            certificate_name: String::new(),
         }
     }
 

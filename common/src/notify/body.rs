@@ -189,6 +189,9 @@ pub struct WarningPart {
     /// When the certificate ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Time>,
+    /// Whose certificate expires, unless it is the server certificate of the monitor's own target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<String>,
     /// The monitor's page.
     pub url: String,
 }
@@ -296,6 +299,7 @@ impl Body {
             duration_seconds: None,
             threshold_days: None,
             expires_at: None,
+            certificate: warning.certificate.clone(),
             url: format!(
                 "{}/monitors/{}",
                 public_url.trim_end_matches('/'),

@@ -181,6 +181,7 @@ mod tests {
             severity: Severity::Warning,
             at: START,
             reason: Reason::new(ReasonCode::Latency, "took 1.2s, more than 800ms"),
+            certificate: None,
             monitor: facts(),
             told: told.iter().copied().map(channel_id).collect(),
         }

@@ -288,7 +288,11 @@ fn row_to_wire(row: &CheckRow) -> v1::CheckRow {
     match &row.result {
         Ok(result) => {
             let (outcome, reason) = outcome_to_wire(&result.outcome);
+            let expiry = result.certificate.as_ref();
+            let name = expiry.and_then(|expiry| expiry.name());
             v1::CheckRow {
+                certificate_expire_time: expiry.map(|expiry| timestamp(expiry.validity.not_after)),
+                certificate_name: name.unwrap_or_default().to_owned(),
                 region,
                 agent,
                 outcome: outcome.into(),

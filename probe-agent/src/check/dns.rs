@@ -103,10 +103,13 @@ async fn ask(checker: &Checker, spec: &DnsSpec, trace: &mut Trace) -> Result<Ans
 /// Follows the CNAME records of a response from `name`, in whatever order they were sent.
 fn aliases<'a>(response: &'a Message, name: &'a Name) -> Vec<String> {
     let target_of = |owner: &Name| {
-        response.answers.iter().find_map(|record| match &record.data {
-            RData::CNAME(target) if record.name.eq_ignore_root(owner) => Some(&target.0),
-            _ => None,
-        })
+        response
+            .answers
+            .iter()
+            .find_map(|record| match &record.data {
+                RData::CNAME(target) if record.name.eq_ignore_root(owner) => Some(&target.0),
+                _ => None,
+            })
     };
     let mut chain = vec![name];
     let mut last = name;
@@ -127,7 +130,9 @@ fn aliases<'a>(response: &'a Message, name: &'a Name) -> Vec<String> {
 /// (RFC 2308, section 2.2).
 fn referral(response: &Message) -> Vec<String> {
     let authorities = response.authorities.iter();
-    let has_soa = authorities.clone().any(|record| record.record_type() == RecordType::SOA);
+    let has_soa = authorities
+        .clone()
+        .any(|record| record.record_type() == RecordType::SOA);
     if has_soa || response.metadata.authoritative || !response.answers.is_empty() {
         return Vec::new();
     }
@@ -140,16 +145,15 @@ fn referral(response: &Message) -> Vec<String> {
 
 fn question(spec: &DnsSpec) -> Result<Message, Failure> {
     let no_question = || {
-        let text = format!("the agent cannot query {} records of {}", spec.record, spec.name);
+        let text = format!(
+            "the agent cannot query {} records of {}",
+            spec.record, spec.name
+        );
         Failure::ours(ReasonCode::AgentCapability, text)
     };
     let mut name = Name::from_ascii(&spec.name).map_err(|_| no_question())?;
     name.set_fqdn(true);
-    let record: RecordType = spec
-        .record
-        .as_str()
-        .parse()
-        .map_err(|_| no_question())?;
+    let record: RecordType = spec.record.as_str().parse().map_err(|_| no_question())?;
     let mut question = Message::query();
     question.metadata.id = u16::from_be_bytes(random::bytes());
     question.metadata.recursion_desired = true;

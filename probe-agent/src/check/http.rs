@@ -38,7 +38,7 @@ pub(super) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration)
     let ran = pause::until(deadline, checker.bounds.late, walk).await;
     let took = watch.elapsed();
     match trace.conclude(ran, timeout) {
-        Ok(page) => judged(spec, page, took, &trace).await,
+        Ok(page) => trace.explained(judged(spec, page, took, &trace).await),
         Err(checked) => *checked,
     }
 }
@@ -239,7 +239,7 @@ async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> C
     Checked {
         phases: trace.phases,
         observation,
-        certificate: trace.validity,
+        certificate: trace.expiry.clone(),
         unanswered: Vec::new(),
         ..Checked::bare(verdict.outcome)
     }

@@ -3,6 +3,7 @@
 mod backends;
 mod body;
 mod certificates;
+mod chains;
 mod dns;
 mod faults;
 mod grpc;

@@ -4,36 +4,37 @@
 //! that an expired or foreign one can be described. There is no session resumption: a resumed
 //! session would skip the certificate. TLS 1.2 and 1.3 only.
 //!
-//! Two rules go beyond those of `webpki`. A certificate that is itself in the trust store is
-//! trusted, although it may be that of an authority: that is what `openssl req -x509` makes and
-//! what people add for a server of their own. And a check that verifies no certificate takes every
-//! one, also those that `webpki` cannot read.
+//! [`trust`] verifies certificates. A check that disables verification accepts every certificate,
+//! including those that `webpki` cannot parse.
 
 mod certificate;
+mod client_auth;
 mod own;
+mod p521;
 mod refused;
+mod trust;
+mod unverified;
+mod verifier;
 
-use std::collections::HashSet;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
-use rustls::crypto::CryptoProvider;
-use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-};
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::ClientConfig;
+use rustls::client::Resumption;
+use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tracing::warn;
+use vigilmon_common::certificate::Expiry;
 use vigilmon_common::monitor::{HostPort, Options, OwnCertificates};
 use vigilmon_common::outcome::ReasonCode;
 
 pub(super) use self::certificate::not_after;
+pub(super) use self::client_auth::ClientAuth;
 use self::own::Cache;
 pub(super) use self::refused::{PLAIN_FIRST, wants_certificate};
+use self::trust::{Earliest, Trust};
+use self::verifier::Verifier;
 use super::failure::Failure;
 use super::trace::{Phase, Trace};
 
@@ -41,7 +42,6 @@ use super::trace::{Phase, Trace};
 #[derive(Debug)]
 pub(super) struct Tls {
     base: ClientConfig,
-    roots: RootCertStore,
     trust: Arc<Trust>,
     own: Cache,
 }
@@ -68,43 +68,37 @@ impl<'a> Peer<'a> {
     }
 }
 
-/// Whom the agent trusts.
-#[derive(Debug)]
-struct Trust {
-    verifier: Arc<WebPkiServerVerifier>,
-    /// The certificates of the store themselves.
-    certificates: HashSet<CertificateDer<'static>>,
-    provider: Arc<CryptoProvider>,
-}
-
 impl Tls {
     /// Trusts the system's authorities, or those of Mozilla where the system has none (an empty
     /// container), and the given ones.
     pub(super) fn new(extra_roots: Vec<CertificateDer<'static>>) -> Result<Self, rustls::Error> {
-        let mut roots = RootCertStore::empty();
-        let native = rustls_native_certs::load_native_certs().certs;
-        let certificates = native.iter().chain(&extra_roots).cloned().collect();
-        roots.add_parsable_certificates(native);
-        if roots.is_empty() {
+        let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+        provider.kx_groups.push(&p521::P521);
+        let provider = Arc::new(provider);
+        let mut trust = Trust::new(Arc::clone(&provider));
+        for certificate in rustls_native_certs::load_native_certs().certs {
+            trust.add(certificate);
+        }
+        if trust.is_empty() {
             warn!("no system CA certificates found, using the built-in ones");
-            roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+            trust.add_built_in();
         }
         for root in extra_roots {
-            roots.add(root)?;
+            if !trust.add(root) {
+                return Err(rustls::CertificateError::BadEncoding.into());
+            }
         }
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let trust = Arc::new(Trust::new(roots.clone(), certificates, &provider)?);
-        let recorder = Recorder::new(&trust, false);
+        let trust = Arc::new(trust);
+        let verifier = Verifier::new(&trust, false);
         let mut base = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(recorder))
+            .with_custom_certificate_verifier(Arc::new(verifier))
             .with_no_client_auth();
         base.resumption = Resumption::disabled();
         base.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(Self {
             base,
-            roots,
             trust,
             own: Cache::default(),
         })
@@ -121,7 +115,12 @@ impl Tls {
             true => vec![b"http/1.1".to_vec()],
             false => self.base.alpn_protocols.clone(),
         };
-        self.handshake_for(protocols, stream, peer, trace).await
+        let connected = self.handshake_for(protocols, stream, peer, trace).await;
+        // HTTP has no STARTTLS.
+        connected.map_err(|failure| match failure.hint == PLAIN_FIRST {
+            true => failure.with_hint("if the server does not use TLS on this port, use http://"),
+            false => failure,
+        })
     }
 
     /// Makes the handshake, to speak one of these protocols (RFC 7301). Without any the server speaks
@@ -133,7 +132,7 @@ impl Tls {
         peer: Peer<'_>,
         trace: &mut Trace,
     ) -> Result<TlsStream<TcpStream>, Failure> {
-        let own = self.own.read(peer.own, &self.roots, &self.trust)?;
+        let own = self.own.read(peer.own, &self.trust)?;
         let host = peer.host;
         trace.enter(Phase::Tls);
         // Literal IPv6 addresses stand in brackets in URLs, but not in certificates.
@@ -145,187 +144,48 @@ impl Tls {
         // Small records follow each other here; none is to wait for an acknowledgement.
         let _ = stream.set_nodelay(true);
         let trust = own.trust.as_ref().unwrap_or(&self.trust);
-        let recorder = Arc::new(Recorder::new(trust, peer.insecure));
+        let verifier = Arc::new(Verifier::new(trust, peer.insecure));
+        let after_redirect = !trace.redirects.is_empty();
+        let client_auth = Arc::new(ClientAuth::new(own.client, after_redirect));
+        trace.client_auth = Some(Arc::clone(&client_auth));
         let mut config = self.base.clone();
-        if let Some(client) = own.client {
-            config.client_auth_cert_resolver = client;
-        }
+        config.client_auth_cert_resolver = Arc::<ClientAuth>::clone(&client_auth);
         config
             .dangerous()
-            .set_certificate_verifier(Arc::<Recorder>::clone(&recorder));
+            .set_certificate_verifier(Arc::<Verifier>::clone(&verifier));
         config.alpn_protocols = protocols;
         let connected = TlsConnector::from(Arc::new(config))
             .connect(name, stream)
             .await;
-        let sent = recorder.sent.get().map(Vec::as_slice).unwrap_or_default();
-        trace.certificate = sent.first().cloned();
-        let stream = connected.map_err(|error| refused::failed(&error, bare, sent))?;
-        let validity = sent.first().and_then(certificate::validity);
-        trace.validity = trace.validity.into_iter().chain(validity).min();
+        trace.certificate = verifier.leaf.get().cloned();
+        let stream = connected.map_err(|error| {
+            let rejection = verifier.rejection.get().cloned();
+            rejection.unwrap_or_else(|| refused::failed(&error, bare, client_auth.was_requested()))
+        })?;
+        let expiry = verifier
+            .earliest
+            .get()
+            .map(|earliest| expiry(earliest, host, trace));
+        let all = trace.expiry.take().into_iter().chain(expiry);
+        trace.expiry = all.min_by_key(|expiry| expiry.validity.not_after);
         trace.leave();
         Ok(stream)
     }
 }
 
-/// Notes the certificates, then judges them; or takes them as they are.
-#[derive(Debug)]
-struct Recorder {
-    trust: Arc<Trust>,
-    insecure: bool,
-    /// What the server sent: its own certificate, then the others.
-    sent: OnceLock<Vec<CertificateDer<'static>>>,
-}
-
-impl Recorder {
-    fn new(trust: &Arc<Trust>, insecure: bool) -> Self {
-        Self {
-            trust: Arc::clone(trust),
-            insecure,
-            sent: OnceLock::new(),
-        }
-    }
-
-    /// The verdict on a signature of the handshake, by which the server shows that it holds the key
-    /// of its certificate. `webpki` reads no certificate of version 1 and no short key; where
-    /// nothing is verified these are taken, and the signature is checked as far as that can be done.
-    fn signature(
-        &self,
-        verdict: Result<HandshakeSignatureValid, rustls::Error>,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        if verdict.is_ok() {
-            return verdict;
-        }
-        if !self.insecure {
-            let is_readable = certificate::read(certificate)
-                .is_some_and(|certificate| certificate::short_key(&certificate).is_none());
-            return if is_readable {
-                Err(not_its_key())
-            } else {
-                verdict
-            };
-        }
-        let mapping = self.trust.provider.signature_verification_algorithms;
-        let mapping = mapping.mapping.iter();
-        let algorithms = mapping
-            .filter(|(scheme, _)| *scheme == signed.scheme)
-            .flat_map(|(_, algorithms)| *algorithms);
-        let verifies = |key: &[u8]| {
-            algorithms.clone().any(|algorithm| {
-                let verified = algorithm.verify_signature(key, message, signed.signature());
-                verified.is_ok()
-            })
-        };
-        if certificate::is_key_proven(certificate, verifies) {
-            Ok(HandshakeSignatureValid::assertion())
-        } else {
-            Err(not_its_key())
-        }
-    }
-}
-
-fn not_its_key() -> rustls::Error {
-    rustls::Error::General("the server's private key does not match its certificate".to_owned())
-}
-
-impl Trust {
-    /// Trusts these authorities, and servers that show one of these certificates.
-    fn new(
-        roots: RootCertStore,
-        certificates: HashSet<CertificateDer<'static>>,
-        provider: &Arc<CryptoProvider>,
-    ) -> Result<Self, rustls::Error> {
-        let builder =
-            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider));
-        let verifier = builder.build();
-        Ok(Self {
-            verifier: verifier.map_err(|error| rustls::Error::General(error.to_string()))?,
-            certificates,
-            provider: Arc::clone(provider),
-        })
-    }
-
-    /// Judges a certificate of the store that a server shows as its own: it must be in date and
-    /// for the server's name.
-    fn judge_own(
-        certificate: &CertificateDer<'_>,
-        name: &ServerName<'_>,
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let validity = certificate::validity(certificate).ok_or(CertificateError::BadEncoding)?;
-        let now = certificate::time(now);
-        if now < validity.not_before {
-            return Err(CertificateError::NotValidYet.into());
-        }
-        if now > validity.not_after {
-            return Err(CertificateError::Expired.into());
-        }
-        verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
-        Ok(ServerCertVerified::assertion())
-    }
-}
-
-impl ServerCertVerifier for Recorder {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let sent = std::iter::once(end_entity).chain(intermediates);
-        let _ = self
-            .sent
-            .set(sent.map(|one| one.clone().into_owned()).collect());
-        if self.insecure {
-            return Ok(ServerCertVerified::assertion());
-        }
-        let trust = &self.trust;
-        if trust.certificates.contains(end_entity) {
-            return Trust::judge_own(end_entity, server_name, now);
-        }
-        trust.verifier.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        )
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let verdict = self
-            .trust
-            .verifier
-            .verify_tls12_signature(message, cert, dss);
-        self.signature(verdict, message, cert, dss)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let verdict = self
-            .trust
-            .verifier
-            .verify_tls13_signature(message, cert, dss);
-        self.signature(verdict, message, cert, dss)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust
-            .provider
-            .signature_verification_algorithms
-            .supported_schemes()
+/// Names the certificate, unless it is the server certificate of the monitor's own target.
+fn expiry(earliest: &Earliest, host: &str, trace: &Trace) -> Expiry {
+    const HTTPS_PORT: u16 = 443;
+    let after_redirect = !trace.redirects.is_empty();
+    let server = match trace.address.map(|address| address.port()) {
+        _ if !after_redirect => host.to_owned(),
+        // The host comes from a response, which may repeat a secret.
+        None | Some(HTTPS_PORT) => trace.secrets.mask(host),
+        Some(port) => format!("{}:{port}", trace.secrets.mask(host)),
+    };
+    match &earliest.ca {
+        Some(ca) => Expiry::new(earliest.validity, &format!("{ca} for {server}"), true),
+        None if after_redirect => Expiry::new(earliest.validity, &server, false),
+        None => earliest.validity.into(),
     }
 }

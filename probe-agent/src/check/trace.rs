@@ -2,11 +2,12 @@
 //! the timeout drops that.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
 use vigilmon_common::assertion::Verdict;
-use vigilmon_common::certificate::Validity;
+use vigilmon_common::certificate::Expiry;
 use vigilmon_common::duration;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::redact::SentSecrets;
@@ -40,7 +41,8 @@ pub(super) struct Trace {
     pub(super) raced: Vec<IpAddr>,
     pub(super) certificate: Option<CertificateDer<'static>>,
     /// Of the certificates that were accepted, those of former hops too, the one that ends first.
-    pub(super) validity: Option<Validity>,
+    pub(super) expiry: Option<Expiry>,
+    pub(super) client_auth: Option<Arc<tls::ClientAuth>>,
     pub(super) status: Option<u16>,
     pub(super) redirects: Vec<String>,
     /// Whether a server wanted HTTP/1.1; then nothing else is offered for the rest of the check.
@@ -58,7 +60,8 @@ impl Trace {
             address: None,
             raced: Vec::new(),
             certificate: None,
-            validity: None,
+            expiry: None,
+            client_auth: None,
             status: None,
             redirects: Vec::new(),
             http1_only: false,
@@ -95,7 +98,7 @@ impl Trace {
         redirects.push(to);
         *self = Self {
             redirects,
-            validity: self.validity,
+            expiry: self.expiry.take(),
             http1_only: self.http1_only,
             secrets: std::mem::take(&mut self.secrets),
             ..Self::begin()
@@ -121,13 +124,21 @@ impl Trace {
             (None, Some(Err(failure))) => (failure.outcome, failure.hint),
             (None, None) => (self.timed_out(timeout), String::new()),
         };
-        Err(Box::new(Checked {
+        Err(Box::new(self.explained(Checked {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
-            certificate: self.validity,
+            certificate: self.expiry.clone(),
             unanswered: self.unanswered(&outcome),
             ..Checked::bare(outcome)
-        }))
+        })))
+    }
+
+    /// Adds the state of the client certificate to a failure that it may have caused.
+    pub(super) fn explained(&self, mut checked: Checked) -> Checked {
+        if let Some(client_auth) = &self.client_auth {
+            client_auth.explain(&mut checked);
+        }
+        checked
     }
 
     /// What is told of a check that was judged.
@@ -144,7 +155,7 @@ impl Trace {
         Checked {
             phases: self.phases,
             observation,
-            certificate: self.validity,
+            certificate: self.expiry.clone(),
             ..Checked::bare(verdict.outcome)
         }
     }

@@ -221,6 +221,7 @@ pub fn state_to_wire(monitor: MonitorId, spec: &MonitorSpec, view: &View) -> v1:
         incident: view.incident.map(|id| id.to_string()).unwrap_or_default(),
         failing_since: view.failing_since.map(timestamp),
         certificate_expire_time: view.certificate_expires_at.map(timestamp),
+        certificate_name: view.certificate_name.clone(),
     }
 }
 

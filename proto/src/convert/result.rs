@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::certificate::Validity;
+use vigilmon_common::certificate::{Expiry, Validity};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Meaning;
 use vigilmon_common::outcome::OutcomeKind;
@@ -42,9 +42,12 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
             .map(|seen| Box::new(seen.into())),
         certificate: result
             .certificate
-            .map(|certificate| v1::CertificateValidity {
-                not_before_s: certificate.not_before.as_millis().div_euclid(1000),
-                not_after_s: certificate.not_after.as_millis().div_euclid(1000),
+            .as_ref()
+            .map(|expiry| v1::CertificateValidity {
+                not_before_s: expiry.validity.not_before.as_millis().div_euclid(1000),
+                not_after_s: expiry.validity.not_after.as_millis().div_euclid(1000),
+                name: expiry.name().unwrap_or_default().to_owned(),
+                is_ca: expiry.is_ca(),
             }),
     }
 }
@@ -83,9 +86,12 @@ pub fn result_from_wire(
         outcome: outcome_from_wire("Result", wire.outcome, wire.reason)?,
         phases: wire.phases.map(Into::into).unwrap_or_default(),
         observation,
-        certificate: wire.certificate.map(|certificate| Validity {
-            not_before: Time::from_secs(certificate.not_before_s),
-            not_after: Time::from_secs(certificate.not_after_s),
+        certificate: wire.certificate.map(|certificate| {
+            let validity = Validity {
+                not_before: Time::from_secs(certificate.not_before_s),
+                not_after: Time::from_secs(certificate.not_after_s),
+            };
+            Expiry::new(validity, &certificate.name, certificate.is_ca)
         }),
     })
 }

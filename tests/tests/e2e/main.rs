@@ -6,6 +6,7 @@ mod application;
 mod as_code;
 mod backups;
 mod bursts;
+mod certificate_chains;
 mod chat;
 mod client_certificates;
 mod cluster;

@@ -258,7 +258,7 @@ impl World {
             outcome: outcome.clone(),
             phases: Phases::default(),
             observation: None,
-            certificate: self.certificate,
+            certificate: self.certificate.map(Into::into),
         }
     }
 

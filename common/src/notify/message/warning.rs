@@ -10,8 +10,14 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time) -> Messag
     let reason = warning.reason.text.clone();
     if let Some(end) = warning.expires_at {
         let expires = certificate::expires_in(end, at).to_uppercase();
-        let title = format!("CERTIFICATE {expires}: {target}");
-        let mut message = Message::new(Marker::Yellow, title);
+        let subject = match (&warning.certificate, &data.monitor) {
+            (Some(name), Some(monitor)) => format!("{name} ({})", monitor.name),
+            _ => target.clone(),
+        };
+        let mut message = Message::new(Marker::Yellow, format!("CERTIFICATE {expires}: {subject}"));
+        if warning.certificate.is_some() {
+            message.say("Monitor", target);
+        }
         let label = if end <= at { "Expired" } else { "Expires" };
         message.say(label, moment(end));
         return message;
@@ -56,6 +62,7 @@ mod tests {
         let warning = Warning {
             id: WarningId::from_bytes([9; 16]),
             seq: 1,
+            certificate: None,
             about,
             severity: Severity::Warning,
             at: START,

@@ -139,6 +139,7 @@ fn of_system(data: Data) -> Data {
 
 fn warning(fill: fn(&mut WarningPart)) -> Data {
     let mut warning = WarningPart {
+        certificate: None,
         id: ID.into(),
         severity: "warning".into(),
         reason: reason(None),

@@ -256,5 +256,6 @@ fn weight(result: &CheckResult) -> usize {
             + o.hint.len()
             + texts.map(|t| t.len() + size_of::<String>()).sum::<usize>()
     });
-    size_of::<CheckResult>() + reason + seen
+    let name = result.certificate.as_ref().and_then(|expiry| expiry.name());
+    size_of::<CheckResult>() + reason + seen + name.map_or(0, str::len)
 }

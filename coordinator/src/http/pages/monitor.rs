@@ -166,7 +166,7 @@ async fn shown(
         severity: spec.severity.as_str(),
         certificate: view
             .certificate_expires_at
-            .map(|end| certificate::valid_until(end, now)),
+            .map(|end| certificate::describe(end, &view.certificate_name, now)),
         labels: labels.collect(),
         uptime: uptime::figures(uptimes.get(&monitor.id)),
         regions: regions(&view, &results, &directory, now),

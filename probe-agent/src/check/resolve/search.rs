@@ -90,7 +90,8 @@ impl Resolver {
                 continue;
             }
             // After a refusal or a timeout, glibc goes straight to the literal name.
-            if found.as_ref().is_err_and(is_refusal_or_timeout) && candidates.back() == Some(literal)
+            if found.as_ref().is_err_and(is_refusal_or_timeout)
+                && candidates.back() == Some(literal)
             {
                 candidates.rotate_right(1);
             }
@@ -107,7 +108,9 @@ impl Resolver {
             };
         }
         let is_missing = of_literal.as_ref().is_err_and(NetError::is_nx_domain);
-        let failed = expansions.iter().find(|(_, found)| is_missing && found.is_err());
+        let failed = expansions
+            .iter()
+            .find(|(_, found)| is_missing && found.is_err());
         let domain = |name: &Name| name.trim_to(name.iter().len() - literal.iter().len());
         Searched {
             failed_expansion: failed.map(|(name, _)| shown(&domain(name))),
@@ -117,5 +120,9 @@ impl Resolver {
 }
 
 fn is_refusal_or_timeout(error: &NetError) -> bool {
-    is_silence(error) || matches!(error, NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)))
+    is_silence(error)
+        || matches!(
+            error,
+            NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused))
+        )
 }

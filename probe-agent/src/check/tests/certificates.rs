@@ -316,3 +316,38 @@ async fn an_outdated_server_is_told_by_what_it_speaks() {
         assert!(checked.observation.unwrap().hint.contains("TLS 1.2 or 1.3"));
     }
 }
+
+#[tokio::test]
+async fn other_handshake_failures_are_described_in_words() {
+    for (response, text, hint) in [
+        (
+            &[21, 3, 3, 0, 2, 2, 47][..],
+            "the server aborted the TLS handshake with alert 47 (illegal parameter)",
+            "logs",
+        ),
+        (
+            &[21, 3, 3, 0, 2, 2, 120],
+            "the server supports none of the offered application protocols (ALPN)",
+            "protocol",
+        ),
+        (
+            &[23, 3, 3, 0, 1, 0],
+            "the server sent an unexpected or malformed TLS handshake message",
+            "s_client",
+        ),
+        (
+            b"HTTP/1.1 400 Bad Request\r\n\r\n",
+            "the server did not respond with TLS",
+            "use http://",
+        ),
+    ] {
+        let address = serve(move |mut stream| {
+            let _ = stream.read(&mut [0; 4096]);
+            let _ = stream.write_all(response);
+            let _ = stream.read_to_end(&mut Vec::new());
+        });
+        let checked = check(&format!("https://{address}/"), HttpDraft::default()).await;
+        assert_eq!(down(&checked), (ReasonCode::TlsHandshake, text));
+        assert!(checked.observation.unwrap().hint.contains(hint), "{text}");
+    }
+}

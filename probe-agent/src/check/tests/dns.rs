@@ -270,8 +270,12 @@ fn aliasing(code: ResponseCode, aliases: &'static [(&str, &str)]) -> SocketAddr 
 #[tokio::test]
 async fn a_cname_without_the_requested_record_is_reported() {
     let one: &[(&str, &str)] = &[("example.com.", "Edge.example.net.")];
-    let unordered: &[(&str, &str)] = &[("b.example.", "c.example."), ("example.com.", "b.example.")];
-    let circular: &[(&str, &str)] = &[("example.com.", "b.example."), ("b.example.", "example.com.")];
+    let unordered: &[(&str, &str)] =
+        &[("b.example.", "c.example."), ("example.com.", "b.example.")];
+    let circular: &[(&str, &str)] = &[
+        ("example.com.", "b.example."),
+        ("b.example.", "example.com."),
+    ];
     for (rcode, aliases, code, text, hint) in [
         (
             ResponseCode::NoError,
@@ -311,14 +315,17 @@ async fn a_cname_without_the_requested_record_is_reported() {
 
 #[tokio::test]
 async fn a_referral_is_not_reported_as_a_missing_record() {
-    let referral = "example.com: the server returned a referral to ns.example.net instead of an answer";
+    let referral =
+        "example.com: the server returned a referral to ns.example.net instead of an answer";
     for (authoritative, text) in [(false, referral), (true, "example.com has no A record")] {
         let server = name_server(move |question, _| {
             let mut response = question.clone().into_response();
             response.metadata.authoritative = authoritative;
             let data = RData::NS(NS("ns.example.net.".parse().unwrap()));
             let zone = "example.com.".parse().unwrap();
-            response.authorities.push(Record::from_rdata(zone, 60, data));
+            response
+                .authorities
+                .push(Record::from_rdata(zone, 60, data));
             vec![response.to_vec().unwrap()]
         });
         assert_eq!(down(&ask(server).await), (ReasonCode::DnsAnswer, text));

@@ -108,3 +108,42 @@ async fn a_redirect_to_another_host_keeps_the_authority_and_drops_the_client_cer
         assert_eq!(checked.outcome == Outcome::Up, is_up, "{host}: {checked:?}");
     }
 }
+
+#[tokio::test]
+async fn a_rejected_client_certificate_is_explained() {
+    use std::io::Read;
+
+    let (root, clients) = (authority(), authority());
+    let config = Arc::new(serving_clients_of(&clients, &root));
+    let address = serve(move |mut stream| {
+        let mut tls = rustls::ServerConnection::new(Arc::clone(&config)).unwrap();
+        assert!(tls.complete_io(&mut stream).is_err());
+        // Unread bytes would reset the connection before the client has read the alert.
+        let _ = stream.shutdown(std::net::Shutdown::Write);
+        let _ = stream.read_to_end(&mut Vec::new());
+    });
+    for (from, until, expected) in [
+        (
+            2019,
+            2020,
+            "the monitor's client certificate has expired (valid until 2020-01-01): ",
+        ),
+        (
+            2190,
+            2191,
+            "the monitor's client certificate is not valid before 2190-01-01: ",
+        ),
+    ] {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new(vec!["check".to_owned()]).unwrap();
+        params.not_before = rcgen::date_time_ymd(from, 1, 1);
+        params.not_after = rcgen::date_time_ymd(until, 1, 1);
+        let own = OwnCertificatesDraft {
+            authorities: Some(root.pem()),
+            certificate: Some(params.signed_by(&key, &clients).unwrap().pem()),
+            key: Some(key.serialize_pem().into()),
+        };
+        let checked = check(address.port(), own).await;
+        assert!(down(&checked).1.starts_with(expected), "{checked:?}");
+    }
+}

@@ -3,10 +3,13 @@
 //! Reads any certificate, also of versions and with keys that the verifier refuses. Nothing here
 //! trusts what it reads.
 
+use std::net::IpAddr;
+
 use rustls_pki_types::{CertificateDer, UnixTime};
 use vigilmon_common::certificate::Validity;
 use vigilmon_common::time::Time;
 use x509_parser::certificate::X509Certificate;
+use x509_parser::extensions::GeneralName;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::X509Name;
 
@@ -15,6 +18,8 @@ const RSA_VERIFIED: std::ops::RangeInclusive<usize> = 2048..=8192;
 /// Longest name of an authority in a reason, in characters.
 const NAME_MAX: usize = 60;
 
+pub(super) type Parsed<'a> = X509Certificate<'a>;
+
 /// The end of a certificate's validity; `None` for one that cannot be read.
 pub(in crate::check) fn not_after(certificate: &CertificateDer<'_>) -> Option<Time> {
     validity(certificate).map(|validity| validity.not_after)
@@ -22,12 +27,20 @@ pub(in crate::check) fn not_after(certificate: &CertificateDer<'_>) -> Option<Ti
 
 /// From when to when a certificate is valid; `None` for one that cannot be read.
 pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<Validity> {
-    let validity = read(certificate)?.validity().clone();
-    let time = |at: x509_parser::time::ASN1Time| Time::from_secs(at.timestamp());
-    Some(Validity {
-        not_before: time(validity.not_before),
-        not_after: time(validity.not_after),
-    })
+    read(certificate).as_ref().map(period)
+}
+
+pub(super) fn period(certificate: &Parsed<'_>) -> Validity {
+    let validity = certificate.validity();
+    Validity {
+        not_before: Time::from_secs(validity.not_before.timestamp()),
+        not_after: Time::from_secs(validity.not_after.timestamp()),
+    }
+}
+
+/// The UTC date of a time.
+pub(super) fn day(at: Time) -> String {
+    at.to_rfc3339().chars().take(10).collect()
 }
 
 /// A time of the TLS library.
@@ -59,11 +72,76 @@ pub(super) fn is_key_proven(
         }
 }
 
-/// The size in bits of an RSA key that is too short for the verifier.
-pub(super) fn short_key(certificate: &X509Certificate<'_>) -> Option<usize> {
+/// The size in bits of an RSA key that is too short or too long for the verifier.
+pub(super) fn unsupported_key_size(certificate: &Parsed<'_>) -> Option<usize> {
     match certificate.public_key().parsed() {
-        Ok(PublicKey::RSA(rsa)) => Some(rsa.key_size()).filter(|bits| bits < RSA_VERIFIED.start()),
+        Ok(PublicKey::RSA(rsa)) => Some(rsa.key_size()).filter(|bits| !RSA_VERIFIED.contains(bits)),
         _ => None,
+    }
+}
+
+pub(super) fn is_self_issued(certificate: &Parsed<'_>) -> bool {
+    certificate.issuer() == certificate.subject()
+}
+
+/// Such as `intermediate CA R3`.
+pub(super) fn ca_name(ca: &Parsed<'_>) -> String {
+    let role = if is_self_issued(ca) {
+        "root"
+    } else {
+        "intermediate"
+    };
+    format!("{role} CA {}", shown(ca.subject()))
+}
+
+/// Whether there is a subjectAltName extension, even a malformed one.
+pub(super) fn has_alt_names(certificate: &Parsed<'_>) -> bool {
+    !matches!(certificate.subject_alternative_name(), Ok(None))
+}
+
+/// The hostnames and IP addresses in subjectAltName.
+pub(super) fn alt_names(certificate: &Parsed<'_>) -> Vec<String> {
+    let Ok(Some(extension)) = certificate.subject_alternative_name() else {
+        return Vec::new();
+    };
+    let names = extension.value.general_names.iter();
+    let names = names.filter_map(|name| match name {
+        GeneralName::DNSName(name) => Some(printable(name)),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
+            let ip = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+            ip.ok().map(|ip| ip.to_string())
+        }
+        _ => None,
+    });
+    names.collect()
+}
+
+/// The last common name, which is the most specific one.
+pub(super) fn common_name<'a>(certificate: &'a Parsed<'_>) -> Option<&'a str> {
+    certificate
+        .subject()
+        .iter_common_name()
+        .last()?
+        .as_str()
+        .ok()
+}
+
+pub(super) fn common_name_matches(certificate: &Parsed<'_>, host: &str) -> bool {
+    common_name(certificate).is_some_and(|pattern| matches_host(pattern, host))
+}
+
+/// As in curl, a wildcard matches exactly one label, needs two more, and matches no IP address.
+fn matches_host(pattern: &str, host: &str) -> bool {
+    let [pattern, host] = [pattern, host].map(|name| name.strip_suffix('.').unwrap_or(name));
+    if let Ok(ip) = host.parse::<IpAddr>() {
+        return pattern.parse() == Ok(ip);
+    }
+    match (pattern.strip_prefix("*."), host.split_once('.')) {
+        (Some(domain), Some((_, parent))) => {
+            domain.contains('.') && domain.eq_ignore_ascii_case(parent)
+        }
+        _ => pattern.eq_ignore_ascii_case(host),
     }
 }
 
@@ -72,13 +150,39 @@ pub(super) fn shown(name: &X509Name<'_>) -> String {
     let mut parts = name.iter_common_name().chain(name.iter_organization());
     let part = parts.find_map(|part| part.as_str().ok());
     let text = part.map_or_else(|| name.to_string(), str::to_owned);
+    match text.is_empty() {
+        true => "(unnamed)".to_owned(),
+        false => printable(&text),
+    }
+}
+
+/// Text from a certificate, truncated and without control characters.
+pub(super) fn printable(text: &str) -> String {
     let clean = |c: char| if c.is_control() { '\u{fffd}' } else { c };
     let mut shown: String = text.chars().map(clean).take(NAME_MAX).collect();
     if text.chars().nth(NAME_MAX).is_some() {
         shown.push('…');
     }
-    if shown.is_empty() {
-        shown.push_str("an unnamed CA");
-    }
     shown
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_common_name_matches_only_its_host() {
+        for (pattern, host, expected) in [
+            ("NAS.example", "nas.example.", true),
+            ("*.lab.example", "nas.lab.example", true),
+            ("192.0.2.1", "192.0.2.1", true),
+            ("*.lab.example", "a.nas.lab.example", false),
+            ("*.lab.example", "lab.example", false),
+            ("*.example", "nas.example", false),
+            ("*.0.2.1", "192.0.2.1", false),
+            ("nas.example\0.test", "nas.example", false),
+        ] {
+            assert_eq!(matches_host(pattern, host), expected, "{pattern} {host}");
+        }
+    }
 }

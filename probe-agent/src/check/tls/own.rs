@@ -1,19 +1,17 @@
 //! The certificates that monitors bring along: read once, and kept for their next checks.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rustls::RootCertStore;
-use rustls::client::ResolvesClientCert;
 use rustls::crypto::CryptoProvider;
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use vigilmon_common::monitor::{ClientCertificate, OwnCertificates};
 use vigilmon_common::outcome::ReasonCode;
 
-use super::Trust;
+use super::trust::Trust;
 use crate::check::failure::Failure;
 
 /// Most that are kept; when there are more, all are read anew.
@@ -25,7 +23,7 @@ pub(super) struct Own {
     /// Whom it trusts, where that is not the agent's trust alone.
     pub(super) trust: Option<Arc<Trust>>,
     /// How it shows itself.
-    pub(super) client: Option<Arc<dyn ResolvesClientCert>>,
+    pub(super) client: Option<Arc<CertifiedKey>>,
 }
 
 /// Those that were read.
@@ -40,13 +38,8 @@ impl fmt::Debug for Cache {
 }
 
 impl Cache {
-    /// Reads a monitor's certificates, unless they are known. `roots` and `store` are what the agent trusts.
-    pub(super) fn read(
-        &self,
-        own: &OwnCertificates,
-        roots: &RootCertStore,
-        store: &Trust,
-    ) -> Result<Own, Failure> {
+    /// Reads a monitor's certificates, unless they are known. `store` is what the agent trusts.
+    pub(super) fn read(&self, own: &OwnCertificates, store: &Trust) -> Result<Own, Failure> {
         if own.is_empty() {
             return Ok(Own::default());
         }
@@ -54,7 +47,7 @@ impl Cache {
         if let Some(known) = kept.get(own) {
             return Ok(known.clone());
         }
-        let read = read(own, roots, store).map_err(|wrong| {
+        let read = read(own, store).map_err(|wrong| {
             // They were checked when the monitor was saved; this machine's TLS may still know less.
             let text = format!("the agent cannot use the monitor's certificates: {wrong}");
             Failure::ours(ReasonCode::AgentCapability, text)
@@ -67,20 +60,9 @@ impl Cache {
     }
 }
 
-fn read(own: &OwnCertificates, roots: &RootCertStore, store: &Trust) -> Result<Own, rustls::Error> {
-    let trust = match &own.authorities {
-        None => None,
-        Some(authorities) => {
-            let added = certificates(authorities)?;
-            let mut roots = roots.clone();
-            for certificate in &added {
-                // A server's own certificate is trusted by itself, and need not be an authority's.
-                let _ = roots.add(certificate.clone());
-            }
-            let all: HashSet<_> = store.certificates.iter().cloned().chain(added).collect();
-            Some(Arc::new(Trust::new(roots, all, &store.provider)?))
-        }
-    };
+fn read(own: &OwnCertificates, store: &Trust) -> Result<Own, &'static str> {
+    let authorities = own.authorities.as_deref().map(certificates).transpose()?;
+    let trust = authorities.map(|authorities| Arc::new(store.for_monitor(authorities)));
     let client = own.client.as_ref();
     let client = client.map(|client| client_identity(client, &store.provider));
     Ok(Own {
@@ -92,19 +74,20 @@ fn read(own: &OwnCertificates, roots: &RootCertStore, store: &Trust) -> Result<O
 fn client_identity(
     client: &ClientCertificate,
     provider: &CryptoProvider,
-) -> Result<Arc<dyn ResolvesClientCert>, rustls::Error> {
+) -> Result<Arc<CertifiedKey>, &'static str> {
     let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes()).map_err(unreadable)?;
-    let key = provider.key_provider.load_private_key(key)?;
+    let key = provider.key_provider.load_private_key(key);
+    let key = key.map_err(|_| "the type or size of the client key is not supported")?;
     // The coordinator has matched key and certificate. `CertifiedKey::from_der` would refuse X.509 version 1.
     let pair = CertifiedKey::new(certificates(&client.certificate)?, key);
-    Ok(Arc::new(SingleCertAndKey::from(pair)))
+    Ok(Arc::new(pair))
 }
 
-fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, rustls::Error> {
+fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, &'static str> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     all.map_err(unreadable)
 }
 
-fn unreadable(_: pem::Error) -> rustls::Error {
-    rustls::Error::General("invalid PEM data".to_owned())
+fn unreadable(_: pem::Error) -> &'static str {
+    "invalid PEM data"
 }

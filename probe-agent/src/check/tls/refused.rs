@@ -5,19 +5,13 @@
 
 use std::io;
 
-use rustls::{AlertDescription, CertificateError, PeerIncompatible};
-use rustls_pki_types::CertificateDer;
-use vigilmon_common::certificate::Validity;
+use rustls::{AlertDescription, PeerIncompatible};
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::time::Time;
-use x509_parser::certificate::X509Certificate;
-use x509_parser::x509::X509Version;
 
-use super::certificate::{read, short_key, shown, time, validity};
 use crate::check::failure::{self, Failure};
 
-/// What switches the verification off.
-const TAKE_ANY: &str = "to skip verification, use --insecure";
+/// The reason for an alert that rejects a missing or untrusted client certificate.
+pub(super) const CERTIFICATE_REQUIRED: &str = "the server requires a trusted client certificate";
 /// What a server must speak.
 const MODERN: &str = "enable TLS 1.2 or 1.3 on the server, with ECDHE and AES-GCM or ChaCha20";
 
@@ -25,8 +19,9 @@ const MODERN: &str = "enable TLS 1.2 or 1.3 on the server, with ECDHE and AES-GC
 pub(in crate::check) const PLAIN_FIRST: &str = "if this port uses STARTTLS, monitor the server's \
     implicit TLS port, such as 465 or 993";
 
-/// The outcome of a handshake that failed. `sent` are the certificates of the server.
-pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>]) -> Failure {
+/// The outcome of a handshake that failed. `requested` is whether the server had requested a client
+/// certificate. Rejected server certificates are explained by [`super::unverified`].
+pub(super) fn failed(error: &io::Error, host: &str, requested: bool) -> Failure {
     let inner = error
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
@@ -36,16 +31,17 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
         }
         return failure::broken(error, "during the TLS handshake");
     };
-    if let Some(failure) = wants_certificate(error) {
+    if let Some(failure) = wants_certificate(error).filter(|_| requested) {
         return failure;
     }
     match inner {
-        rustls::Error::InvalidCertificate(error) => certificate(error, host, sent),
+        rustls::Error::NoCertificatesPresented => handshake("the server sent no certificate")
+            .with_hint("configure the server with a certificate"),
         rustls::Error::InvalidMessage(_) => {
             handshake("the server did not respond with TLS").with_hint(PLAIN_FIRST)
         }
         // After its certificate came, ciphers are settled: what is missing is ours.
-        rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) if !sent.is_empty() => {
+        rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) if requested => {
             no_client_certificate()
         }
         rustls::Error::AlertReceived(alert) => alerted(*alert, host),
@@ -56,10 +52,12 @@ pub(super) fn failed(error: &io::Error, host: &str, sent: &[CertificateDer<'_>])
         rustls::Error::PeerIncompatible(_) | rustls::Error::PeerMisbehaved(_) => {
             handshake("the server does not comply with TLS 1.2 or 1.3").with_hint(MODERN)
         }
-        // Written by us, in words.
-        rustls::Error::General(text) => handshake(text.as_str())
-            .with_hint("configure the server with a matching certificate and private key"),
-        other => handshake(format!("the TLS handshake failed: {other}")),
+        rustls::Error::DecryptError => {
+            handshake("a TLS record from the server cannot be decrypted")
+                .with_hint("check for a proxy or firewall that modifies TLS traffic")
+        }
+        _ => handshake("the server sent an unexpected or malformed TLS handshake message")
+            .with_hint("inspect the handshake with `openssl s_client`"),
     }
 }
 
@@ -84,7 +82,7 @@ pub(in crate::check) fn wants_certificate(error: &io::Error) -> Option<Failure> 
 }
 
 fn no_client_certificate() -> Failure {
-    handshake("the server requires a trusted client certificate").with_hint(
+    handshake(CERTIFICATE_REQUIRED).with_hint(
         "set --client-cert and --client-key to a certificate that the server trusts, or monitor \
          a port that does not require mTLS",
     )
@@ -113,10 +111,14 @@ fn alerted(alert: AlertDescription, host: &str) -> Failure {
         // Servers say the same for a name that they do not know and for want of a common cipher.
         AlertDescription::HandshakeFailure | AlertDescription::InsufficientSecurity => {
             let text = format!(
-                "the server rejected the TLS handshake: it has only outdated ciphers or no \
-                 certificate for {host}"
+                "the server rejected the TLS handshake: it has no certificate for {host}, an \
+                 unsupported key type or curve, or only outdated ciphers"
             );
-            handshake(text).with_hint(MODERN)
+            handshake(text).with_hint(
+                "see what the server negotiates with `openssl s_client`; the agent supports TLS 1.2 \
+                 or 1.3 with AES-GCM or ChaCha20, ECDHE on X25519, P-256, P-384 or P-521, and RSA, \
+                 ECDSA or Ed25519 keys, but not DHE, X448, Ed448, Brainpool or RSA-PSS keys",
+            )
         }
         AlertDescription::UnrecognisedName => handshake(format!(
             "the server does not recognize the name {host} (SNI)"
@@ -126,163 +128,34 @@ fn alerted(alert: AlertDescription, host: &str) -> Failure {
             handshake("the server reported an internal error during the TLS handshake")
                 .with_hint("check the server's logs")
         }
-        other => handshake(format!("the server aborted the TLS handshake: {other:?}")),
-    }
-}
-
-/// Why a certificate was refused.
-fn certificate(error: &CertificateError, host: &str, sent: &[CertificateDer<'_>]) -> Failure {
-    let leaf = sent.first();
-    let valid = leaf.and_then(validity);
-    match error {
-        CertificateError::Expired => expired(valid.map(|valid| valid.not_after), valid),
-        CertificateError::ExpiredContext { not_after, .. } => {
-            expired(Some(time(*not_after)), valid)
-        }
-        CertificateError::NotValidYet => early(valid.map(|valid| valid.not_before)),
-        CertificateError::NotValidYetContext { not_before, .. } => early(Some(time(*not_before))),
-        CertificateError::NotValidForNameContext { presented, .. } => {
-            let names = presented.iter().take(3).map(|name| plain_name(name));
-            let names = names.collect::<Vec<_>>().join(", ");
-            let names = if names.is_empty() {
-                "no hostname".to_owned()
-            } else {
-                names
-            };
-            let text = format!("certificate is for {names}, not {host}");
-            Failure::down(ReasonCode::TlsWrongHost, text)
-        }
-        CertificateError::NotValidForName => {
-            let text = format!("certificate is not valid for {host}");
-            Failure::down(ReasonCode::TlsWrongHost, text)
-        }
-        other => match leaf.and_then(read) {
-            Some(leaf) => untrusted(other, &leaf, sent.get(1..).unwrap_or_default()),
-            None => handshake("certificate cannot be parsed").with_hint(TAKE_ANY),
-        },
-    }
-}
-
-fn expired(at: Option<Time>, own: Option<Validity>) -> Failure {
-    let on = at.map(|at| format!(" on {}", day(at))).unwrap_or_default();
-    let is_own = at.is_none() || at == own.map(|own| own.not_after);
-    let text = match is_own {
-        true => format!("certificate expired{on}"),
-        false => format!("a CA certificate in the server's chain expired{on}"),
-    };
-    Failure::down(ReasonCode::TlsExpired, text)
-}
-
-fn early(at: Option<Time>) -> Failure {
-    let before = at.map(|at| format!(" before {}", day(at)));
-    let text = format!("certificate is not valid{}", before.unwrap_or_default());
-    Failure::down(ReasonCode::TlsNotYetValid, text)
-}
-
-/// Why nobody who is trusted vouches for a certificate that can be read.
-fn untrusted(
-    error: &CertificateError,
-    leaf: &X509Certificate<'_>,
-    others: &[CertificateDer<'_>],
-) -> Failure {
-    let untrusted = |text: String, hint: &str| {
-        Failure::down(ReasonCode::TlsUntrusted, text).with_hint(format!("{hint}; {TAKE_ANY}"))
-    };
-    if leaf.version() != X509Version::V3 {
-        let text = "certificate uses an outdated version of X.509 that cannot list hostnames";
-        return untrusted(text.to_owned(), "obtain a new certificate");
-    }
-    if let Some(bits) = short_key(leaf) {
-        let text = format!("certificate key is too short ({bits} bits)");
-        return untrusted(
-            text,
-            "obtain a certificate with a key of at least 2048 bits",
-        );
-    }
-    if leaf.issuer() == leaf.subject() {
-        let text = "certificate is self-signed and not trusted";
-        return untrusted(text.to_owned(), "trust it with --tls-ca FILE");
-    }
-    match error {
-        CertificateError::UnknownIssuer => {}
-        // An authority of a trusted one's name but not its key is a stranger as well.
-        CertificateError::BadSignature => {
-            let issuer = shown(leaf.issuer());
-            let text = format!("certificate signature does not match the trusted CA {issuer}");
-            return untrusted(text, "obtain a certificate from a trusted CA");
-        }
-        CertificateError::Revoked => {
-            return untrusted(
-                "certificate was revoked".to_owned(),
-                "obtain a new certificate",
-            );
-        }
-        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            let text = "certificate is not valid for server authentication".to_owned();
-            return untrusted(text, "obtain a server certificate");
-        }
-        CertificateError::UnsupportedSignatureAlgorithmContext { .. } => {
-            let text = "certificate uses an outdated signature algorithm, such as SHA-1".to_owned();
-            return untrusted(text, "obtain a new certificate");
-        }
-        _ if leaf.is_ca() => {
-            let text = "certificate is a CA certificate, not a server certificate".to_owned();
-            return untrusted(text, "obtain a server certificate");
+        AlertDescription::NoApplicationProtocol => {
+            handshake("the server supports none of the offered application protocols (ALPN)")
+                .with_hint(
+                    "check that the port serves the monitor's protocol; gRPC requires HTTP/2",
+                )
         }
         other => {
-            return untrusted(
-                format!("certificate is not trusted: {other}"),
-                "renew the certificate",
-            );
-        }
-    }
-    match last_issuer(leaf, others) {
-        Issuer::Sent(root) => {
-            let text = format!("certificate is not trusted: unknown root CA {root}");
-            untrusted(text, "trust this CA with --tls-ca FILE")
-        }
-        Issuer::Missing(name) => {
             let text = format!(
-                "certificate is not trusted: {name} is a private root CA or an intermediate CA \
-                 that the server does not send"
+                "the server aborted the TLS handshake with {}",
+                alert_name(other)
             );
-            let hint = "configure the server with the full chain (often fullchain.pem), or trust \
-                your private CA with --tls-ca FILE";
-            untrusted(text, hint)
+            handshake(text).with_hint("check the server's logs")
         }
     }
 }
 
-/// Where the way from a certificate to its authorities ends.
-enum Issuer {
-    /// At a root that the server sent.
-    Sent(String),
-    /// At one that it did not send.
-    Missing(String),
-}
-
-fn last_issuer(leaf: &X509Certificate<'_>, others: &[CertificateDer<'_>]) -> Issuer {
-    let others: Vec<X509Certificate<'_>> = others.iter().filter_map(read).collect();
-    let mut last = leaf;
-    // Each certificate is passed once at most, so a circle ends too.
-    for _ in 0..=others.len() {
-        if last.issuer() == last.subject() {
-            return Issuer::Sent(shown(last.subject()));
-        }
-        match others.iter().find(|other| other.subject() == last.issuer()) {
-            Some(issuer) => last = issuer,
-            None => break,
-        }
-    }
-    Issuer::Missing(shown(last.issuer()))
-}
-
-fn day(at: Time) -> String {
-    at.to_rfc3339().chars().take(10).collect()
-}
-
-/// `DnsName("a.example")` as people write it.
-fn plain_name(presented: &str) -> &str {
-    let quoted = presented.split('"').nth(1);
-    quoted.unwrap_or(presented)
+/// An alert's number, with its description if it is a common one (RFC 8446, section 6).
+fn alert_name(alert: AlertDescription) -> String {
+    let description = match alert {
+        AlertDescription::UnexpectedMessage => " (unexpected message)",
+        AlertDescription::BadRecordMac => " (bad record MAC)",
+        AlertDescription::IllegalParameter => " (illegal parameter)",
+        AlertDescription::AccessDenied => " (access denied)",
+        AlertDescription::DecodeError => " (decode error)",
+        AlertDescription::DecryptError => " (decrypt error)",
+        AlertDescription::MissingExtension => " (missing extension)",
+        AlertDescription::UnsupportedExtension => " (unsupported extension)",
+        _ => "",
+    };
+    format!("alert {}{description}", u8::from(alert))
 }

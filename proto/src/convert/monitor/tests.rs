@@ -335,6 +335,7 @@ fn a_view_keeps_its_words() {
             because: "its agent is gone".to_owned(),
         }],
         certificate_expires_at: Some(Time::from_secs(7)),
+        certificate_name: String::new(),
     };
     let wire = state_to_wire(MonitorId::from_bytes([1; 16]), &stored(), &view);
     assert_eq!(wire.status(), v1::MonitorStatus::Down);

@@ -7,7 +7,7 @@ pub(super) use coordinator::coordinator_message;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
-use vigilmon_common::certificate::Validity;
+use vigilmon_common::certificate::{Expiry, Validity};
 use vigilmon_common::id::{BootId, Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
 use vigilmon_common::monitor::draft::HttpDraft;
@@ -132,14 +132,15 @@ fn result() -> impl Strategy<Value = CheckResult> {
         )
 }
 
-fn certificate() -> impl Strategy<Value = Validity> {
-    (past(), 0..1_000_u32).prop_map(|(from, days)| {
+fn certificate() -> impl Strategy<Value = Expiry> {
+    (past(), 0..1_000_u32, "[a-z. ]{0,20}", any::<bool>()).prop_map(|(from, days, name, is_ca)| {
         let not_before = from.floor(Duration::from_secs(1));
         let not_after = not_before + Duration::from_secs(86_400) * days;
-        Validity {
+        let validity = Validity {
             not_after,
             not_before,
-        }
+        };
+        Expiry::new(validity, &name, is_ca)
     })
 }
 

@@ -34,6 +34,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
             .map(region)
             .collect(),
         certificate_expires_at: None,
+        certificate_name: String::new(),
     }
 }
 

@@ -23,7 +23,9 @@ impl DnsSpec {
                 format!("{name} has a CNAME loop: it points to {chain}")
             }
             Some(chain) => {
-                format!("{name}: the server returned a CNAME to {chain}, without any {record} record")
+                format!(
+                    "{name}: the server returned a CNAME to {chain}, without any {record} record"
+                )
             }
             None if answered.referral.is_empty() => format!("{name} has no {record} record"),
             None => {
@@ -61,7 +63,9 @@ impl DnsSpec {
             }
             (_, Some(target)) if is_empty => {
                 let otherwise = match self.server {
-                    Some(_) => "an authoritative server does not follow it into another zone".to_owned(),
+                    Some(_) => {
+                        "an authoritative server does not follow it into another zone".to_owned()
+                    }
                     None => format!("otherwise, add the {record} record to its target"),
                 };
                 format!("to check the alias, use --record CNAME --answer {target}; {otherwise}")

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use tokio_stream::StreamExt;
+use vigilmon_common::certificate;
 use vigilmon_common::quorum::{Policy, Quorum};
 use vigilmon_proto::v1;
 
@@ -158,6 +159,7 @@ fn print(rows: &[v1::CheckRow]) {
         output::table(HEAD, rows.iter().map(phases).collect());
         output::lines(&reasons(rows));
     }
+    output::lines(earliest_certificate(rows).as_slice());
     let mut hints: Vec<&str> = rows
         .iter()
         .filter_map(|row| Some(row.observation.as_ref()?.hint.as_str()))
@@ -168,6 +170,17 @@ fn print(rows: &[v1::CheckRow]) {
     for hint in hints {
         output::note(&format!("hint: {hint}"));
     }
+}
+
+/// The line about the certificate that expires first in any region.
+fn earliest_certificate(rows: &[v1::CheckRow]) -> Option<String> {
+    let expiries = rows.iter().filter_map(|row| {
+        let end = format::time(row.certificate_expire_time.as_ref())?;
+        Some((end, &row.certificate_name))
+    });
+    let (end, name) = expiries.min()?;
+    let described = certificate::describe(end, name, format::now());
+    Some(format!("Certificate: {described}"))
 }
 
 /// Why it is not up, and behind a redirect also where it was looked for: the monitor names another
@@ -220,6 +233,11 @@ fn row_json(row: &v1::CheckRow) -> Value {
         "latency_ms": format::span(row.took.as_ref()).map(|took| took.as_secs_f64() * 1000.0),
         "phases": format::phases_json(row.phases.as_ref()),
         "observation": format::observation_json(row.observation.as_ref()),
+        "certificate": format::time(row.certificate_expire_time.as_ref()).map(|end| json!({
+            "expires_at": end.to_rfc3339(),
+            "days_left": certificate::days_left(end, format::now()),
+            "name": format::text(&row.certificate_name),
+        })),
     })
 }
 

@@ -145,7 +145,8 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     }
     lines.extend(uptime::recent_lines(&monitor.uptime));
     let certificate = format::time(state.certificate_expire_time.as_ref());
-    let certificate = certificate.map(|end| certificate::valid_until(end, format::now()));
+    let certificate =
+        certificate.map(|end| certificate::describe(end, &state.certificate_name, format::now()));
     lines.extend(certificate.map(|valid| format::field("Certificate", &valid)));
     let rule = format!(
         "{} ({} of {})",
@@ -218,6 +219,7 @@ fn certificate_json(state: &v1::MonitorState) -> Value {
         Some(end) => json!({
             "expires_at": end.to_rfc3339(),
             "days_left": certificate::days_left(end, format::now()),
+            "name": format::text(&state.certificate_name),
         }),
     }
 }

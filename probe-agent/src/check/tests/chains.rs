@@ -1,0 +1,271 @@
+//! Certificate chains: which certificate expires first, and which one is at fault.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, date_time_ymd,
+};
+use rustls::ServerConfig;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use vigilmon_common::monitor::{HttpDraft, OwnCertificatesDraft};
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+
+use super::secure::{Issuer, check_tls, identity, serve_tls};
+use super::support::*;
+use crate::probe::Checked;
+
+type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
+
+/// A CA that expires at the start of `year`. Without an issuer, it is self-signed.
+fn ca_with(name: &str, year: i32, key: KeyPair, issuer: Option<&Issuer>) -> Issuer {
+    let mut params = CertificateParams::new(Vec::new()).unwrap();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.not_after = date_time_ymd(year, 1, 1);
+    match issuer {
+        Some(issuer) => CertifiedIssuer::signed_by(params, key, issuer).unwrap(),
+        None => CertifiedIssuer::self_signed(params, key).unwrap(),
+    }
+}
+
+fn ca(name: &str, year: i32, issuer: Option<&Issuer>) -> Issuer {
+    ca_with(name, year, KeyPair::generate().unwrap(), issuer)
+}
+
+fn key_of(ca: &Issuer) -> KeyPair {
+    KeyPair::from_pem(&ca.key().serialize_pem()).unwrap()
+}
+
+/// A server certificate that expires in 2200.
+fn leaf(issuer: &Issuer) -> Identity {
+    identity(issuer, "localhost", |params| {
+        params.not_after = date_time_ymd(2200, 1, 1)
+    })
+}
+
+fn serve_chain((leaf, key): Identity, cas: &[&Issuer]) -> SocketAddr {
+    let cas = cas.iter().map(|ca| ca.der().clone());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(std::iter::once(leaf).chain(cas).collect(), key)
+        .unwrap();
+    serve_tls(config).0
+}
+
+fn trusting(pem: String) -> HttpDraft {
+    HttpDraft {
+        own: OwnCertificatesDraft {
+            authorities: Some(pem),
+            ..OwnCertificatesDraft::default()
+        },
+        ..HttpDraft::default()
+    }
+}
+
+async fn check_trusting(server: SocketAddr, cas: &[&Issuer]) -> Checked {
+    let pem = cas.iter().map(|ca| ca.pem()).collect();
+    check(
+        &format!("https://localhost:{}/", server.port()),
+        trusting(pem),
+    )
+    .await
+}
+
+/// The year and name of the earliest expiry of a successful check.
+#[track_caller]
+fn earliest(checked: &Checked) -> (i32, Option<&str>) {
+    assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
+    let expiry = checked.certificate.as_ref().unwrap();
+    let year = expiry.validity.not_after.to_rfc3339()[..4].parse().unwrap();
+    (year, expiry.name())
+}
+
+fn hint(checked: &Checked) -> &str {
+    &checked.observation.as_ref().unwrap().hint
+}
+
+#[tokio::test]
+async fn the_earliest_expiry_on_the_verified_path_is_reported() {
+    for (root_year, issuing_year, expected) in [
+        (
+            2300,
+            2100,
+            (2100, Some("intermediate CA Issuing for localhost")),
+        ),
+        (2100, 2300, (2100, Some("root CA Root for localhost"))),
+        (2200, 2200, (2200, None)),
+    ] {
+        let root = ca("Root", root_year, None);
+        let issuing = ca("Issuing", issuing_year, Some(&root));
+        let server = serve_chain(leaf(&issuing), &[&issuing]);
+        assert_eq!(earliest(&check_trusting(server, &[&root]).await), expected);
+    }
+}
+
+#[tokio::test]
+async fn certificates_that_are_not_needed_are_ignored() {
+    let (root, legacy) = (ca("Root", 2300, None), ca("Legacy", 2300, None));
+    let issuing = ca("Issuing", 2300, Some(&root));
+    for year in [2020, 2100] {
+        let unrelated = ca("Unrelated", year, None);
+        let cross_signed = ca_with("Root", year, key_of(&root), Some(&legacy));
+        let old_issuing = ca_with("Issuing", year, key_of(&issuing), Some(&root));
+        let old_root = ca_with("Root", year, key_of(&root), None);
+        let sent = [&unrelated, &old_issuing, &cross_signed, &issuing];
+        let server = serve_chain(leaf(&issuing), &sent);
+        let checked = check_trusting(server, &[&legacy, &old_root, &root]).await;
+        assert_eq!(earliest(&checked), (2200, None), "{year}");
+    }
+}
+
+#[tokio::test]
+async fn a_cross_signed_root_counts_if_the_path_needs_it() {
+    let (root, legacy) = (ca("Root", 2300, None), ca("Legacy", 2300, None));
+    let cross_signed = ca_with("Root", 2100, key_of(&root), Some(&legacy));
+    let server = serve_chain(leaf(&root), &[&cross_signed]);
+    assert_eq!(
+        earliest(&check_trusting(server, &[&legacy]).await),
+        (2100, Some("intermediate CA Root for localhost"))
+    );
+}
+
+#[tokio::test]
+async fn an_expired_ca_is_named() {
+    for (root_year, issuing_year, name, fix) in [
+        (
+            2300,
+            2020,
+            "intermediate CA Issuing",
+            "configure the server",
+        ),
+        (2020, 2300, "root CA Root", "--tls-ca"),
+    ] {
+        let root = ca("Root", root_year, None);
+        let issuing = ca("Issuing", issuing_year, Some(&root));
+        let unrelated = ca("Unrelated", 2020, None);
+        let server = serve_chain(leaf(&issuing), &[&unrelated, &issuing, &root]);
+        let checked = check_trusting(server, &[&root]).await;
+        let text = format!("the certificate of {name} expired on 2020-01-01");
+        assert_eq!(down(&checked), (ReasonCode::TlsExpired, text.as_str()));
+        assert!(hint(&checked).contains(fix), "{checked:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_unusable_intermediate_is_named() {
+    type Change = fn(&mut CertificateParams);
+    let cases: [(Change, &str); 3] = [
+        (
+            |params| params.not_before = date_time_ymd(2190, 1, 1),
+            "the certificate of intermediate CA Issuing is not valid before 2190-01-01",
+        ),
+        (
+            |params| params.is_ca = IsCa::ExplicitNoCa,
+            "certificate is not trusted: its issuer Issuing is not a CA",
+        ),
+        (
+            |params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth],
+            "the certificate of intermediate CA Issuing is not valid for server authentication",
+        ),
+    ];
+    let root = ca("Root", 2300, None);
+    for (change, text) in cases {
+        let mut params = CertificateParams::new(Vec::new()).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params
+            .distinguished_name
+            .push(DnType::CommonName, "Issuing");
+        change(&mut params);
+        let issuing =
+            CertifiedIssuer::signed_by(params, KeyPair::generate().unwrap(), &root).unwrap();
+        let server = serve_chain(leaf(&issuing), &[&issuing]);
+        assert_eq!(down(&check_trusting(server, &[&root]).await).1, text);
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_behind_a_redirect_is_named_by_its_host() {
+    let root = ca("Root", 2300, None);
+    let port = serve_chain(leaf(&root), &[]).port();
+    let location = format!("location: https://localhost:{port}/");
+    let (first, _) = answer(response("302 Found", &[location.as_str()], b""));
+    let checked = check(&format!("http://{first}/"), trusting(root.pem())).await;
+    let name = format!("localhost:{port}");
+    assert_eq!(earliest(&checked), (2200, Some(name.as_str())));
+}
+
+#[tokio::test]
+async fn a_wrong_host_lists_hostnames_and_addresses_as_text() {
+    let root = ca("Root", 2300, None);
+    let names = [
+        "192.0.2.1",
+        "2001:db8::1",
+        "a.example",
+        "b.example",
+        "c.example",
+    ];
+    let names = CertificateParams::new(names.map(str::to_owned)).unwrap();
+    let identity = identity(&root, "unused", |params| {
+        params.subject_alt_names = names.subject_alt_names
+    });
+    let checked = check_trusting(serve_chain(identity, &[]), &[&root]).await;
+    assert_eq!(
+        down(&checked).1,
+        "certificate is for 192.0.2.1, 2001:db8::1, a.example and 2 more, not localhost"
+    );
+}
+
+fn own_identity(certificate: &Issuer) -> Identity {
+    let key = PrivateKeyDer::Pkcs8(certificate.key().serialize_der().into());
+    (certificate.der().clone(), key)
+}
+
+#[tokio::test]
+async fn the_common_name_counts_only_if_the_monitor_trusts_that_certificate() {
+    let own = ca("localhost", 2200, None);
+    let server = serve_chain(own_identity(&own), &[]);
+    assert_eq!(
+        earliest(&check_trusting(server, &[&own]).await),
+        (2200, None)
+    );
+
+    let missing = (
+        ReasonCode::TlsWrongHost,
+        "certificate has no subjectAltName, only the common name localhost",
+    );
+    let by_the_agent = check_tls(server, &own, HttpDraft::default()).await;
+    assert_eq!(down(&by_the_agent), missing);
+
+    let root = ca("Root", 2300, None);
+    let issued = identity(&root, "unused", |params| {
+        params.subject_alt_names.clear();
+        params
+            .distinguished_name
+            .push(DnType::CommonName, "localhost");
+    });
+    let by_its_ca = check_trusting(serve_chain(issued, &[]), &[&root]).await;
+    assert_eq!(down(&by_its_ca), missing);
+    assert!(hint(&by_its_ca).contains("subjectAltName=DNS:"));
+}
+
+#[tokio::test]
+async fn the_common_name_overrides_no_other_rule() {
+    let mut params = CertificateParams::new(vec!["other.example".to_owned()]).unwrap();
+    params
+        .distinguished_name
+        .push(DnType::CommonName, "localhost");
+    let with_alt_name = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    for (own, code) in [
+        (with_alt_name, ReasonCode::TlsWrongHost),
+        (ca("other.example", 2200, None), ReasonCode::TlsWrongHost),
+        (ca("localhost", 2020, None), ReasonCode::TlsExpired),
+    ] {
+        let server = serve_chain(own_identity(&own), &[]);
+        assert_eq!(down(&check_trusting(server, &[&own]).await).0, code);
+    }
+}
