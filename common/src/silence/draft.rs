@@ -27,6 +27,8 @@ const REASON_MAX: usize = 200;
 pub struct SilenceDraft {
     /// The name of planned work.
     pub maintenance: Option<String>,
+    /// The name of a silence in a configuration file.
+    pub name: Option<String>,
     /// Why.
     pub reason: String,
     /// Monitors and heartbeats by name or id.
@@ -70,17 +72,28 @@ impl SilenceDraft {
         by: &str,
         now: Time,
     ) -> Result<Silence, Problems> {
+        let schedule = self
+            .resolve(now)
+            .and_then(|schedule| self.bounded(schedule, now));
+        self.with_schedule(schedule, names, id, by, now)
+    }
+
+    /// Validates everything except the schedule.
+    pub(super) fn with_schedule(
+        &self,
+        schedule: Result<Schedule, Problems>,
+        names: &impl RouteNames,
+        id: SilenceId,
+        by: &str,
+        now: Time,
+    ) -> Result<Silence, Problems> {
         let mut problems = Problems::none();
-        let maintenance = self.maintenance.as_ref().and_then(|given| {
+        let [maintenance, name] = [&self.maintenance, &self.name].map(|given| {
+            let given = given.as_ref()?;
+            let invalid = format!("`{given}` is not a valid name");
             let name = Name::parse(given);
-            name.map_err(|error| {
-                problems.add(
-                    "name",
-                    format!("`{given}` is not a valid name"),
-                    error.to_string(),
-                )
-            })
-            .ok()
+            name.map_err(|error| problems.add("name", invalid, error.to_string()))
+                .ok()
         });
         let words = self
             .reason
@@ -99,10 +112,13 @@ impl SilenceDraft {
         let monitors = route::monitors(&self.monitors, names, &mut problems);
         let severity = route::words("severity", &self.severity, &mut problems);
         let channels = route::channels("channel", &self.channels, names, &mut problems);
-        match self.schedule(now) {
+        let zone = self.zone(&mut Problems::none());
+        match schedule {
             Ok(schedule) => problems.or(Silence {
                 id,
                 maintenance,
+                name,
+                time_zone: zone.iana_name().unwrap_or(TIME_ZONE_DEFAULT).to_owned(),
                 reason,
                 monitors,
                 severity,
@@ -120,7 +136,14 @@ impl SilenceDraft {
         }
     }
 
-    fn schedule(&self, now: Time) -> Result<Schedule, Problems> {
+    /// Whether `at` includes a date.
+    pub(super) fn has_start_date(&self) -> bool {
+        let at = local("at", &self.at, &TimeZone::UTC, &mut Problems::none());
+        at.is_some_and(|at| at.date.is_some())
+    }
+
+    /// The schedule, without the limits of [`Self::bounded`]. `None` if it ends before it starts.
+    pub(super) fn resolve(&self, now: Time) -> Result<Option<Schedule>, Problems> {
         let mut problems = self.contradictions();
         let zone = self.zone(&mut problems);
         self.schedule_in(zone, problems, now)
@@ -132,7 +155,8 @@ impl SilenceDraft {
     /// # Errors
     /// Everything that is wrong with the schedule.
     pub fn schedule_in_zone(&self, zone: TimeZone, now: Time) -> Result<Schedule, Problems> {
-        self.schedule_in(zone, self.contradictions(), now)
+        let schedule = self.schedule_in(zone, self.contradictions(), now)?;
+        self.bounded(schedule, now)
     }
 
     fn schedule_in(
@@ -140,7 +164,7 @@ impl SilenceDraft {
         zone: TimeZone,
         mut problems: Problems,
         now: Time,
-    ) -> Result<Schedule, Problems> {
+    ) -> Result<Option<Schedule>, Problems> {
         let at = local("at", &self.at, &zone, &mut problems);
         let until = local("until", &self.until, &zone, &mut problems);
         let clock =
@@ -187,7 +211,7 @@ impl SilenceDraft {
                 .or_else(|| window(start.tomorrow().ok()?)),
         };
         let first = first.filter(|first| first.starts_at < first.ends_at);
-        let schedule = first.map(|first| match cron {
+        Ok(first.map(|first| match cron {
             Some(cron) => Schedule::Repeated {
                 cron,
                 end,
@@ -198,8 +222,7 @@ impl SilenceDraft {
                 },
             },
             None => Schedule::Once(first),
-        });
-        self.bounded(schedule, now)
+        }))
     }
 
     /// Settings that need, or exclude, each other.
@@ -281,7 +304,11 @@ impl SilenceDraft {
     }
 
     /// Refuses what never holds, and what holds for too long.
-    fn bounded(&self, schedule: Option<Schedule>, now: Time) -> Result<Schedule, Problems> {
+    pub(super) fn bounded(
+        &self,
+        schedule: Option<Schedule>,
+        now: Time,
+    ) -> Result<Schedule, Problems> {
         let mut problems = Problems::none();
         let (field, value) = match self.span {
             Some(span) => ("for", crate::duration::format(span)),

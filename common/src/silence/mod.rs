@@ -13,10 +13,12 @@ use crate::name::Name;
 use crate::time::Time;
 
 mod active;
+mod declared;
 mod draft;
 mod schedule;
 
 pub use active::active;
+pub use declared::pair_with_stored;
 pub use draft::SilenceDraft;
 pub use schedule::{End, Schedule, Window};
 
@@ -30,6 +32,8 @@ pub struct Silence {
     pub id: SilenceId,
     /// The name of planned work.
     pub maintenance: Option<Name>,
+    /// The name that a configuration file gave to a silence.
+    pub name: Option<Name>,
     /// Why, for people.
     pub reason: String,
     /// Monitors and heartbeats, by name.
@@ -42,6 +46,8 @@ pub struct Silence {
     pub channels: Vec<ChannelId>,
     /// When it holds.
     pub schedule: Schedule,
+    /// The IANA time zone in which the schedule was specified. `export` writes times in it.
+    pub time_zone: String,
     /// Who made it.
     pub created_by: String,
     /// When; it holds no earlier.
@@ -90,9 +96,11 @@ impl Silence {
     pub fn name(&self) -> String {
         let [.., a, b, c, d] = *self.id.as_bytes();
         let short = || format!("{:08x}", u32::from_be_bytes([a, b, c, d]));
-        self.maintenance
-            .as_ref()
-            .map_or_else(short, ToString::to_string)
+        self.explicit_name().map_or_else(short, ToString::to_string)
+    }
+
+    fn explicit_name(&self) -> Option<&Name> {
+        self.maintenance.as_ref().or(self.name.as_ref())
     }
 
     /// `maintenance` or `silence`.

@@ -6,7 +6,7 @@ use crate::notify::route::RouteNames;
 
 const NOW: &str = "2027-01-15T23:00:00Z";
 
-struct NoNames;
+pub(super) struct NoNames;
 
 impl RouteNames for NoNames {
     fn monitor(&self, _: &str) -> Option<Name> {

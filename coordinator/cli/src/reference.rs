@@ -9,7 +9,8 @@ use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory, Parser};
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE, STEP,
+    Table, ValueType,
 };
 
 use crate::Arguments;
@@ -232,6 +233,8 @@ fn yaml_reference() -> String {
             "monitors" => key_tables(list, &MONITOR),
             "heartbeats" => key_tables(list, &HEARTBEAT),
             "status_pages" => key_tables(list, &STATUS_PAGE),
+            "silences" => key_tables(list, &SILENCE),
+            "maintenance" => key_tables(list, &MAINTENANCE),
             _ => panic!("{list} has no key table"),
         };
         format!("\n## {list}\n\n{help}.\n{tables}")

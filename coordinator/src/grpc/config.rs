@@ -1,29 +1,23 @@
 //! The configuration as a whole: planned on a copy of what exists, applied by the engine.
 //!
 //! Drafts and secrets are read here, as for single objects: a secret that equals the stored one
-//! is no change, and none is ever answered.
+//! is no change. Only an admin's export with `show_secrets` returns secrets.
 
 use std::collections::BTreeMap;
 
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
-use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::fleet::coverage::quorum_warning;
-use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::MovedSecrets;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
-use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
-use vigilmon_proto::convert::heartbeat::{self, heartbeat_to_wire};
-use vigilmon_proto::convert::monitor::{draft_over, monitor_to_wire};
+use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
 use vigilmon_proto::convert::spec::moved_secrets;
-use vigilmon_proto::convert::status_page::{self, status_page_to_wire};
-use vigilmon_proto::limits::PAGE_BYTES;
+use vigilmon_proto::convert::{heartbeat, silence, status_page};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::config_service_server::ConfigService;
 
@@ -36,6 +30,7 @@ use crate::engine::{
 };
 use crate::token;
 
+mod export;
 mod format;
 mod regions;
 
@@ -64,7 +59,7 @@ impl ConfigService for Api {
                 answer.unchanged = count(plan.unchanged);
                 answer.steps = self.plan_steps(&planned.on, &plan);
                 answer.unheard = planned.unheard;
-                answer.notes = plan.references.notes;
+                answer.notes = [plan.notes, plan.references.notes].concat();
                 add_warnings(&mut answer.steps, &planned.moved);
             }
             Err(problems) => answer.problems = problems_to_wire(&problems),
@@ -98,7 +93,7 @@ impl ConfigService for Api {
             unchanged: count(plan.unchanged),
             steps: self.plan_steps(&planned.on, &plan),
             secrets: planned.made,
-            notes: plan.references.notes.clone(),
+            notes: [plan.notes.as_slice(), &plan.references.notes].concat(),
             unheard: planned.unheard,
         };
         add_warnings(&mut answer.steps, &planned.moved);
@@ -146,9 +141,23 @@ impl ConfigService for Api {
         request: Request<v1::ExportRequest>,
     ) -> Result<Response<Self::ExportStream>, Status> {
         let caller = Caller::reader(&request)?;
+        let show_secrets = request.get_ref().show_secrets;
+        if show_secrets {
+            Caller::admin(&request)?;
+        }
         let request = request.into_inner();
         let project = caller.project(&request.project)?;
-        let parts = parts(&self.engine.configuration(), project);
+        if show_secrets {
+            let audited = self.engine.audit_secret_export(caller.actor()).await;
+            audited.map_err(error::status)?;
+        }
+        let export = export::Export {
+            on: &self.engine.configuration(),
+            project,
+            now: self.engine.clock().now(),
+            key: show_secrets.then_some(&self.channels.key),
+        };
+        let parts = export.parts()?;
         Ok(Response::new(stream::iter(parts).map(Ok).boxed()))
     }
 }
@@ -310,6 +319,21 @@ impl Reading<'_> {
                 .extend_below(&format!("status_pages[{index}]"), below);
             wanted.status_pages.push(draft);
         }
+        for (list, entries, drafts) in [
+            ("silences", wire.silences, &mut wanted.silences),
+            ("maintenance", wire.maintenance, &mut wanted.maintenance),
+        ] {
+            for (index, entry) in entries.into_iter().enumerate() {
+                let mut below = Problems::none();
+                drafts.push(silence::definition_from_wire(
+                    entry,
+                    list == "maintenance",
+                    &mut below,
+                ));
+                self.problems
+                    .extend_below(&format!("{list}[{index}]"), below);
+            }
+        }
         wanted
     }
 
@@ -332,80 +356,6 @@ impl Reading<'_> {
             kind,
             fallback: given.fallback,
         }
-    }
-}
-
-/// The configuration in parts that any client can read.
-fn parts(on: &Configuration, project: &str) -> Vec<v1::Configuration> {
-    let channel_name = |id: ChannelId| on.channels.get(&id).map(|channel| channel.name.clone());
-    let mut channels: Vec<&Channel> = on.channels.values().collect();
-    channels.sort_by(|a, b| a.name.cmp(&b.name));
-    let mut routes: Vec<_> = on.routes.values().collect();
-    routes.sort_by(|a, b| a.name.cmp(&b.name));
-    let regions = on.regions.values().map(|region| v1::Region {
-        id: region.region.to_string(),
-        display_name: region.display_name.clone().unwrap_or_default(),
-        ..v1::Region::default()
-    });
-    let first = v1::Configuration {
-        regions: regions.collect(),
-        channels: channels
-            .into_iter()
-            .map(|channel| channel_to_wire(channel, project, &channel_name))
-            .collect(),
-        routes: routes
-            .into_iter()
-            .map(|route| route_to_wire(route, project, &channel_name))
-            .collect(),
-        ..v1::Configuration::default()
-    };
-    let mut parts = Parts::of(first);
-    for monitor in on.monitors.values() {
-        let monitor = monitor_to_wire(monitor, project, None, &channel_name);
-        parts.with_room(&monitor).monitors.push(monitor);
-    }
-    for heartbeat in on.heartbeats.values() {
-        let heartbeat = heartbeat_to_wire(heartbeat, project, None, &channel_name);
-        parts.with_room(&heartbeat).heartbeats.push(heartbeat);
-    }
-    let watched = on.watched_names();
-    // One that has nothing left would be refused by `apply`.
-    let pages = on.status_pages.values();
-    let mut pages: Vec<_> = pages.filter(|page| !page.entries.is_empty()).collect();
-    pages.sort_by(|a, b| a.slug.cmp(&b.slug));
-    for page in pages {
-        let page = status_page_to_wire(page, project, &|id| watched.get(&id).cloned());
-        parts.with_room(&page).status_pages.push(page);
-    }
-    parts.full.push(parts.last);
-    parts.full
-}
-
-/// Parts as they fill.
-struct Parts {
-    full: Vec<v1::Configuration>,
-    last: v1::Configuration,
-    bytes: usize,
-}
-
-impl Parts {
-    fn of(first: v1::Configuration) -> Self {
-        Self {
-            full: Vec::new(),
-            bytes: first.encoded_len(),
-            last: first,
-        }
-    }
-
-    /// The part that has room for an object.
-    fn with_room(&mut self, object: &impl Message) -> &mut v1::Configuration {
-        let bytes = object.encoded_len();
-        self.bytes += bytes;
-        if self.bytes > PAGE_BYTES {
-            self.full.push(std::mem::take(&mut self.last));
-            self.bytes = bytes;
-        }
-        &mut self.last
     }
 }
 

@@ -1,12 +1,14 @@
 //! Silences that come, and as they are answered.
 
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::name::Name;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::silence::{Schedule, Silence, SilenceDraft, Window};
 use vigilmon_common::time::Time;
 
 use super::route::{channel_name, severities};
-use super::{span, timestamp};
+use super::{duration, span, timestamp};
 use crate::v1;
 
 /// Windows of an answer.
@@ -22,6 +24,7 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
     let severity = severities(&matching.severities, &mut problems);
     problems.or(SilenceDraft {
         maintenance: wire.maintenance,
+        name: None,
         reason: wire.reason,
         monitors: matching.monitors,
         labels: matching.labels.into_iter().collect(),
@@ -34,6 +37,57 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
         until: wire.until,
         time_zone: wire.time_zone,
     })
+}
+
+/// Converts an entry of a configuration to a draft, and adds invalid enum values to `problems`.
+#[must_use]
+pub fn definition_from_wire(
+    wire: v1::SilenceDefinition,
+    is_maintenance: bool,
+    problems: &mut Problems,
+) -> SilenceDraft {
+    SilenceDraft {
+        maintenance: is_maintenance.then(|| wire.name.clone()),
+        name: Some(wire.name).filter(|name| !is_maintenance && !name.is_empty()),
+        reason: wire.reason,
+        monitors: wire.monitors,
+        labels: wire.labels.into_iter().collect(),
+        severity: severities(&wire.severities, problems),
+        channels: wire.channels,
+        at: wire.at,
+        every: wire.every,
+        cron: wire.cron,
+        span: wire.duration.map(|given| span(&given).unwrap_or_default()),
+        until: wire.until,
+        time_zone: wire.time_zone,
+    }
+}
+
+/// Converts a silence to an entry of a configuration.
+#[must_use]
+pub fn definition_to_wire(
+    silence: &Silence,
+    channel_name: &dyn Fn(ChannelId) -> Option<Name>,
+) -> v1::SilenceDefinition {
+    let schedule = silence.schedule_draft();
+    v1::SilenceDefinition {
+        name: silence.name(),
+        reason: silence.reason.clone(),
+        monitors: silence.monitors.iter().map(ToString::to_string).collect(),
+        labels: silence.labels.clone().into_iter().collect(),
+        severities: silence
+            .severity
+            .iter()
+            .map(|one| v1::Severity::from(*one).into())
+            .collect(),
+        channels: super::channel::names_of(&silence.channels, channel_name),
+        at: schedule.at,
+        every: schedule.every,
+        cron: schedule.cron,
+        duration: schedule.span.map(duration),
+        until: schedule.until,
+        time_zone: schedule.time_zone,
+    }
 }
 
 /// A silence as it stands now.

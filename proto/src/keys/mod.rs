@@ -14,6 +14,7 @@ mod channel;
 mod heartbeat;
 mod monitor;
 mod route;
+mod silence;
 mod status_page;
 pub mod text;
 
@@ -22,16 +23,19 @@ pub use field::{Case, Field};
 pub use heartbeat::HEARTBEAT;
 pub use monitor::MONITOR;
 pub use route::{MATCH, ROUTE, STEP};
+pub use silence::{MAINTENANCE, SILENCE};
 pub use status_page::STATUS_PAGE;
 
 /// The lists of a configuration file, and what each of them is.
-pub const LISTS: [(&str, &str); 6] = [
+pub const LISTS: [(&str, &str); 8] = [
     ("regions", "Regions from which agents run checks"),
     ("channels", "Notification channels"),
     ("routes", "Rules that send notifications to channels"),
     ("monitors", "Targets that agents check"),
     ("heartbeats", "Jobs that report to a ping URL"),
     ("status_pages", "Public status pages"),
+    ("silences", "Silences, such as quiet hours"),
+    ("maintenance", "Maintenance windows"),
 ];
 
 /// A map with known keys, which sets fields of the message `M`.

@@ -77,7 +77,13 @@ fn same_objects(before: &Value, now: &[Value]) {
 
 #[track_caller]
 fn same_settings(said: &Value, cli: &Cli) {
-    assert_eq!(cli.ok(&["export"]), said["export"].as_str().unwrap());
+    // Older versions did not export silences and maintenance windows, which come last.
+    let export = cli.ok(&["export"]);
+    let end = export
+        .find("\nsilences:\n")
+        .map_or(export.len(), |at| at + 1);
+    assert_eq!(&export[..end], said["export"].as_str().unwrap());
+    assert_eq!(end < export.len(), said["silences"].is_array(), "{export}");
     for (list, command) in [
         ("monitors", "monitor"),
         ("channels", "channel"),

@@ -74,11 +74,12 @@ pub(crate) struct DiffArgs {
     prune: PruneFlags,
 }
 
-/// Export the configuration as YAML, with secrets replaced by `keep`
+/// Export the configuration as YAML, with secrets redacted by default
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
     vigilmon export\n  \
-    vigilmon export --to vigilmon.yaml")]
+    vigilmon export --to vigilmon.yaml\n  \
+    vigilmon export --show-secrets --to migration.yaml")]
 pub(crate) struct ExportArgs {
     /// File to write atomically, or - for standard output [default: -]
     #[arg(long, value_name = "FILE")]
@@ -86,6 +87,10 @@ pub(crate) struct ExportArgs {
     /// Overwrite an existing file. Any comments and secrets in it are lost
     #[arg(long, requires = "to")]
     force: bool,
+    /// Include complete URLs and other secrets, to apply the file to another coordinator. Requires
+    /// the admin role and is recorded in the audit log
+    #[arg(long)]
+    show_secrets: bool,
 }
 
 /// What may go.
@@ -153,6 +158,7 @@ pub(crate) async fn export(
     let client = Client::connect(&context.resolve()?).await?;
     let request = v1::ExportRequest {
         project: client.project.clone(),
+        show_secrets: args.show_secrets,
     };
     let mut parts = client.configuration().export(request).await?.into_inner();
     let mut whole = v1::Configuration::default();
@@ -164,21 +170,39 @@ pub(crate) async fn export(
         whole.monitors.extend(part.monitors);
         whole.heartbeats.extend(part.heartbeats);
         whole.status_pages.extend(part.status_pages);
+        whole.silences.extend(part.silences);
+        whole.maintenance.extend(part.maintenance);
+        whole.omitted.extend(part.omitted);
+        whole.redacted |= part.redacted;
     }
     let document = configuration::document(&whole);
     let text = match format {
         Format::Json => serde_json::to_string_pretty(&document).map_err(|e| e.to_string()),
         Format::Table | Format::Yaml => {
-            serde_saphyr::to_string(&document).map_err(|e| e.to_string())
+            let comments = whole.omitted.iter().map(|one| format!("# Omitted {one}\n"));
+            let yaml = serde_saphyr::to_string(&document).map_err(|e| e.to_string());
+            yaml.map(|yaml| comments.chain([yaml]).collect::<String>())
         }
     };
     let text = text.map_err(|error| Failure::new(exit::FAILED, error, ""))?;
     match file {
         Some(path) => {
-            configuration::write(path, text.trim_end(), args.force)?;
+            configuration::write(path, text.trim_end(), args.force, args.show_secrets)?;
             output::note(&format!("wrote {}: {}", path.display(), contents(&whole)));
         }
         None => output::lines(&[text.trim_end()]),
+    }
+    for omitted in &whole.omitted {
+        output::note(&format!("note: omitted {omitted}"));
+    }
+    if whole.redacted {
+        output::note(
+            "note: secrets and URL query values are redacted; to apply this to another \
+             coordinator, use `vigilmon export --show-secrets`",
+        );
+    }
+    if args.show_secrets && !whole.heartbeats.is_empty() {
+        output::note("note: ping URLs are not exported; another coordinator generates new ones");
     }
     Ok(exit::DONE)
 }
@@ -191,6 +215,8 @@ fn contents(whole: &v1::Configuration) -> String {
         (whole.monitors.len(), "monitor"),
         (whole.heartbeats.len(), "heartbeat"),
         (whole.status_pages.len(), "status page"),
+        (whole.silences.len(), "silence"),
+        (whole.maintenance.len(), "maintenance window"),
     ];
     let counts = counts.map(|(count, what)| counted(count, what));
     counts.join(", ")

@@ -10,7 +10,8 @@ use vigilmon_common::name::Region;
 use vigilmon_proto::convert;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, Key, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE,
+    STEP, Table, ValueType,
 };
 use vigilmon_proto::v1;
 
@@ -57,13 +58,19 @@ pub(crate) fn document(whole: &v1::Configuration) -> Document {
     let heartbeats = heartbeats.map(|it| object(&it.name, &HEARTBEAT, it.spec.as_ref()));
     let pages = whole.status_pages.iter();
     let pages = pages.map(|it| object(&it.name, &STATUS_PAGE, Some(it)));
-    let lists: [Vec<Document>; 6] = [
+    let silences = whole.silences.iter();
+    let silences = silences.map(|it| object(&it.name, &SILENCE, Some(it)));
+    let maintenance = whole.maintenance.iter();
+    let maintenance = maintenance.map(|it| object(&it.name, &MAINTENANCE, Some(it)));
+    let lists: [Vec<Document>; 8] = [
         regions.collect(),
         channels.collect(),
         routes.collect(),
         monitors.collect(),
         heartbeats.collect(),
         pages.collect(),
+        silences.collect(),
+        maintenance.collect(),
     ];
     let lists = LISTS
         .iter()

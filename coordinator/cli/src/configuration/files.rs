@@ -25,6 +25,8 @@ const FILES_MAX: usize = 1000;
 const STDIN: &str = "-";
 /// The mode of a new file, before the umask.
 const MODE: u32 = 0o666;
+/// The mode of a file that contains secrets.
+const PRIVATE_MODE: u32 = 0o600;
 /// The endings of files that are read in folders, in any case.
 const ENDINGS: [&str; 2] = ["yaml", "yml"];
 
@@ -222,8 +224,14 @@ pub(crate) fn refuse_existing(path: &Path) -> Result<(), Failure> {
 }
 
 /// Writes a document. A file that exists is refused; with `force` it is replaced whole and keeps its mode,
-/// or stays as it was. What is no file, such as a pipe, is written to.
-pub(crate) fn write(path: &Path, text: &str, force: bool) -> Result<(), Failure> {
+/// or stays as it was. What is no file, such as a pipe, is written to. A file that `has_secrets` is readable only by
+/// its owner.
+pub(crate) fn write(
+    path: &Path,
+    text: &str,
+    force: bool,
+    has_secrets: bool,
+) -> Result<(), Failure> {
     if !force {
         // It may have been made meanwhile.
         refuse_existing(path)?;
@@ -233,6 +241,7 @@ pub(crate) fn write(path: &Path, text: &str, force: bool) -> Result<(), Failure>
     let text = format!("{text}\n");
     let written = match fs::metadata(&target) {
         Ok(other) if !other.is_file() => fs::write(&target, text),
+        _ if has_secrets => replace(&target, &text, PRIVATE_MODE),
         Ok(former) => replace(&target, &text, former.permissions().mode() & 0o777),
         Err(_) => replace(&target, &text, MODE),
     };

@@ -11,7 +11,8 @@ use vigilmon_common::{duration, redact, scalar, text};
 use vigilmon_proto::convert;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
-    CHANNEL, Field, HEARTBEAT, Key, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, Field, HEARTBEAT, Key, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE,
+    STEP, Table, ValueType,
 };
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
@@ -74,6 +75,18 @@ impl Messages {
         for node in items(root.get("status_pages")) {
             let (name, page) = self.object("status_pages", node, &STATUS_PAGE, problems);
             self.wire.status_pages.push(v1::StatusPage { name, ..page });
+        }
+        for node in items(root.get("silences")) {
+            let (name, silence) = self.object("silences", node, &SILENCE, problems);
+            self.wire
+                .silences
+                .push(v1::SilenceDefinition { name, ..silence });
+        }
+        for node in items(root.get("maintenance")) {
+            let (name, window) = self.object("maintenance", node, &MAINTENANCE, problems);
+            self.wire
+                .maintenance
+                .push(v1::SilenceDefinition { name, ..window });
         }
     }
 

@@ -128,7 +128,17 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
         for root in tree::parse(index, text, env, &size, &mut problems) {
             check::document(&root, &mut problems);
             wanted.take(&root, &file.folder, &mut problems);
-            says |= names(&root, &["regions", "channels", "routes", "status_pages"]);
+            says |= names(
+                &root,
+                &[
+                    "regions",
+                    "channels",
+                    "routes",
+                    "status_pages",
+                    "silences",
+                    "maintenance",
+                ],
+            );
             let watched = names(&root, &["monitors", "heartbeats"]);
             says |= watched;
             names_watched |= watched;

@@ -164,7 +164,13 @@ impl Problems {
                 (remedy, None) => format!("{}; {remedy}", problem.message),
             };
             // What stands for a stored secret has another word here.
-            let text = text.replace("`…`", "`keep`");
+            let mut text = match problem.field.ends_with("http.url") {
+                true => text,
+                false => text.replace("`…`", "`keep`"),
+            };
+            if problem.message.contains("no value is stored") {
+                text += ", or export the file again with `vigilmon export --show-secrets`";
+            }
             let problem = match self.find(&problem.field) {
                 None => Problem {
                     place: None,

@@ -4,7 +4,8 @@
 use serde_json::{Map, Value, json};
 use vigilmon_common::notify::channel::event;
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, Key, LISTS, MONITOR, REGION, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, Key, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE,
+    STEP, Table, ValueType,
 };
 
 use super::check::APART;
@@ -18,6 +19,8 @@ pub(crate) fn schema() -> Value {
         table(&MONITOR),
         table(&HEARTBEAT),
         table(&STATUS_PAGE),
+        table(&SILENCE),
+        table(&MAINTENANCE),
     ];
     let lists = LISTS.iter().zip(items).map(|((name, help), items)| {
         let mut schema = list(items);

@@ -137,7 +137,7 @@ routes: x
             "a.yaml:14:5: monitor: name: is required for a monitor",
             "a.yaml:14:11: monitor: http: expected a map, found a list",
             "a.yaml:15:13: monitor: labels: the value has no `=`; use key: value or key=value",
-            "a.yaml:16:1: unknown top-level key `colour`; valid keys are regions, channels, routes, monitors, heartbeats, status_pages",
+            "a.yaml:16:1: unknown top-level key `colour`; valid keys are regions, channels, routes, monitors, heartbeats, status_pages, silences, maintenance",
             "a.yaml:17:9: routes: expected a list",
         ]
     );

@@ -102,9 +102,11 @@ impl Node {
         found.map(|entry| &entry.value)
     }
 
-    /// Whether it is one item where a list of them is due: items have a name, or say where they lead.
+    /// Whether it is one item where a list of them is due: items have a name, a destination or a start.
     pub(super) fn is_item(&self) -> bool {
-        ["name", "to"].iter().any(|key| self.get(key).is_some())
+        ["name", "to", "at", "cron"]
+            .iter()
+            .any(|key| self.get(key).is_some())
     }
 
     /// The text of a scalar.

@@ -18,7 +18,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unheard, Watched};
-use vigilmon_common::silence::Silence;
+use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 
 use super::directory::Directory;
@@ -91,6 +91,14 @@ impl Configuration {
         for save in &plan.status_pages {
             after.status_pages.insert(save.now.id, save.now.clone());
         }
+        let is_replaced = |id| {
+            plan.evicted_silences.contains(&id)
+                || plan.silences.iter().any(|save| save.now.id == id)
+        };
+        after.silences.retain(|one| !is_replaced(one.id));
+        after
+            .silences
+            .extend(plan.silences.iter().map(|save| save.now.clone()));
         for gone in &plan.gone {
             after.monitors.remove(&gone.spec.name);
         }
@@ -167,6 +175,10 @@ pub struct Wanted {
     pub heartbeats: Vec<HeartbeatDraft>,
     /// Status pages.
     pub status_pages: Vec<StatusPageDraft>,
+    /// Silences.
+    pub silences: Vec<SilenceDraft>,
+    /// Maintenance windows.
+    pub maintenance: Vec<SilenceDraft>,
     /// Monitors and heartbeats with all of these labels go when they are not named.
     pub prune: Option<BTreeMap<String, String>>,
 }

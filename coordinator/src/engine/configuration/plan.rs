@@ -9,13 +9,14 @@ use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
-use vigilmon_common::id::{ChannelId, MonitorId, RouteId};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::{Edit, Referrers, Updates, existing};
+use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -24,6 +25,7 @@ use self::watched::Watched;
 use super::{Configuration, Wanted, WantedChannel, WantedRegion};
 use crate::store::RegionRecord;
 
+mod silences;
 mod status_pages;
 mod watched;
 
@@ -60,6 +62,12 @@ pub struct Plan {
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
     /// Status pages to save.
     pub status_pages: Vec<Save<StatusPage>>,
+    /// Silences and maintenance windows to save.
+    pub silences: Vec<Save<Silence>>,
+    /// Records of past silences to delete, to stay within the limit.
+    pub evicted_silences: Vec<SilenceId>,
+    /// Notes for the user about entries that have no effect.
+    pub notes: Vec<String>,
     /// Updates to other objects that refer to the removed monitors and heartbeats.
     pub references: Updates,
     /// How many objects were named that stay as they are.
@@ -80,6 +88,7 @@ impl Plan {
             && self.heartbeats.is_empty()
             && self.gone_heartbeats.is_empty()
             && self.status_pages.is_empty()
+            && self.silences.is_empty()
     }
 
     /// The monitors and heartbeats that it saves, with their names.
@@ -127,6 +136,7 @@ pub(crate) fn plan(
     let watched = planner.watched(wanted, &regions, &channels);
     planner.routes(&wanted.routes, &channels, &watched);
     planner.status_pages(&wanted.status_pages, &watched);
+    planner.silences(wanted, &channels, &watched);
     planner.follow_removals();
     planner.problems.or(planner.out)
 }

@@ -20,7 +20,7 @@ use crate::store::Change;
 
 impl Fleet {
     /// Nothing is checked again: the mark says that what the plan was made on still is.
-    pub(crate) async fn apply_plan(&mut self, by: &Actor, plan: Plan) -> Result<(), Failure> {
+    pub(crate) async fn apply_plan(&mut self, by: &Actor, mut plan: Plan) -> Result<(), Failure> {
         if self.directory.read().configuration_etag() != plan.etag {
             return Err(CommandError::Conflict {
                 object: Object::Configuration,
@@ -30,6 +30,13 @@ impl Fleet {
         }
         if plan.is_empty() {
             return Ok(());
+        }
+        for save in plan
+            .silences
+            .iter_mut()
+            .filter(|save| save.former.is_none())
+        {
+            save.now.created_by.clone_from(&by.name);
         }
         self.close_all(&plan.gone).await?;
         let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
@@ -45,6 +52,10 @@ impl Fleet {
             self.tell_heartbeats(saved).await;
         }
         self.enter_plan(&plan);
+        if plan.silences.iter().any(|save| save.former.is_some()) {
+            // An edit can release held notifications.
+            self.context.notifier.silence_ended();
+        }
         self.forget_pings(closed).await?;
         for save in &plan.channels {
             self.context.notifier.channel_changed(&save.now);
@@ -61,6 +72,19 @@ impl Fleet {
         self.count_monitors(saved.chain(gone), now).await?;
         self.announce(reassigned).await;
         Ok(())
+    }
+
+    pub(crate) async fn audit_secret_export(&mut self, by: &Actor) -> Result<(), Failure> {
+        let (action, now) = ("configuration.export", self.context.clock.now());
+        let entry = audit::entry(
+            by,
+            action,
+            "configuration",
+            DEFAULT_PROJECT,
+            "with secrets",
+            now,
+        );
+        self.commit(vec![entry]).await
     }
 
     /// What is open closes first, as when one monitor is removed.
@@ -106,6 +130,12 @@ impl Fleet {
         }
         for save in &plan.heartbeats {
             directory.put_heartbeat(Arc::clone(&save.now));
+        }
+        for id in &plan.evicted_silences {
+            directory.remove_silence(*id);
+        }
+        for save in &plan.silences {
+            directory.put_silence(save.now.clone());
         }
         directory.put_references(&plan.references);
         drop(directory);
@@ -163,6 +193,17 @@ fn changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
         let change = Change::PutStatusPage(Box::new(save.now.clone()));
         enter(change, "status_page", action(save, "create"), id, name);
     }
+    for save in &plan.silences {
+        let (id, name) = (save.now.id.to_string(), save.now.name());
+        let change = Change::PutSilence(Box::new(save.now.clone()));
+        enter(change, save.now.kind(), action(save, "create"), id, &name);
+    }
+    changes.extend(
+        plan.evicted_silences
+            .iter()
+            .copied()
+            .map(Change::RemoveSilence),
+    );
     changes.extend(reference_changes(by, &plan.references, detail, now));
     changes
 }

@@ -196,6 +196,15 @@ impl Handle {
         plan(&input, wanted, noted)
     }
 
+    /// Records in the audit log that `by` exports the stored secrets.
+    ///
+    /// # Errors
+    /// The entry cannot be stored.
+    pub async fn audit_secret_export(&self, by: Actor) -> Result<(), CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.audit_secret_export(&by).await }))
+            .await
+    }
+
     /// Carries out a plan, all of it or nothing.
     ///
     /// # Errors

@@ -9,6 +9,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{duration, heartbeat, monitor};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
@@ -106,6 +107,13 @@ impl ChangeList {
             let changes = self.changes(save, Self::status_page);
             steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
         }
+        for save in &plan.silences {
+            let changes = self.changes(save, Self::silence);
+            steps.push(v1::ConfigStep {
+                object: save.now.kind().to_owned(),
+                ..step(Object::Silence, &save.now.name(), save, changes)
+            });
+        }
         steps
     }
 
@@ -185,6 +193,33 @@ impl ChangeList {
             Field::new("accent", wire.accent.clone()),
             Field::new("language", page.language.as_str()),
             Field::new("host", wire.host.clone()),
+        ]
+    }
+
+    fn silence(&self, silence: &Silence) -> Vec<Field> {
+        let list = |words: Vec<String>| words.join(",");
+        let monitors = silence.monitors.iter().map(ToString::to_string);
+        let labels = silence.labels.iter().map(|(k, v)| format!("{k}={v}"));
+        let severity = silence.severity.iter().map(ToString::to_string);
+        let channels = silence.channels.iter().map(|id| self.name(*id));
+        let schedule = silence.schedule_draft();
+        vec![
+            Field::new("type", silence.kind()),
+            Field::new("state", silence.ended_at.map_or("scheduled", |_| "ended")),
+            Field::new("monitor", list(monitors.collect())),
+            Field::new("labels", list(labels.collect())),
+            Field::new("severity", list(severity.collect())),
+            Field::new("channel", list(channels.collect())),
+            Field::new("at", schedule.at),
+            Field::new("every", schedule.every),
+            Field::new("cron", schedule.cron),
+            Field::new(
+                "for",
+                schedule.span.map(duration::format).unwrap_or_default(),
+            ),
+            Field::new("until", schedule.until),
+            Field::new("tz", schedule.time_zone),
+            Field::new("reason", silence.reason.clone()),
         ]
     }
 

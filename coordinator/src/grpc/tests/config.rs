@@ -56,8 +56,7 @@ fn whole() -> v1::Configuration {
             ..v1::Route::default()
         }],
         monitors: vec![monitor("api"), monitor("web")],
-        heartbeats: Vec::new(),
-        status_pages: Vec::new(),
+        ..v1::Configuration::default()
     }
 }
 

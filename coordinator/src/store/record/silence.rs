@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::heartbeat::Cron;
+use vigilmon_common::heartbeat::{Cron, TIME_ZONE_DEFAULT};
 use vigilmon_common::id::{ChannelId, SilenceId};
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 
@@ -28,6 +28,7 @@ impl Stored for Silence {
         pb::Silence {
             id: raw(self.id.as_bytes()),
             maintenance: self.maintenance.as_ref().map(ToString::to_string),
+            name: self.name.as_ref().map(ToString::to_string),
             reason: self.reason.clone(),
             monitors: self.monitors.iter().map(ToString::to_string).collect(),
             labels: self.labels.clone().into_iter().collect(),
@@ -39,7 +40,9 @@ impl Stored for Silence {
                 .collect(),
             from_ms: from.as_millis(),
             cron: cron.map_or("", Cron::expression).to_owned(),
-            time_zone: cron.map_or("", Cron::time_zone).to_owned(),
+            time_zone: cron
+                .map_or(self.time_zone.as_str(), Cron::time_zone)
+                .to_owned(),
             span_ms: u64::try_from(span.as_millis()).unwrap_or(u64::MAX),
             until,
             created_by: self.created_by.clone(),
@@ -71,6 +74,11 @@ impl Stored for Silence {
         Ok(Self {
             id: id(&m.id, SilenceId::from_bytes)?,
             maintenance: m.maintenance.as_deref().map(name).transpose()?,
+            name: m.name.as_deref().map(name).transpose()?,
+            time_zone: match m.time_zone.as_str() {
+                "" => TIME_ZONE_DEFAULT.to_owned(),
+                zone => zone.to_owned(),
+            },
             reason: m.reason,
             monitors: m
                 .monitors

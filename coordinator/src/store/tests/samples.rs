@@ -450,6 +450,8 @@ pub(super) fn silence(n: u64) -> Silence {
     Silence {
         id: SilenceId::from_bytes(bytes(n)),
         maintenance: Some(Name::parse("patch-day").unwrap()),
+        name: None,
+        time_zone: "Europe/Berlin".to_owned(),
         reason: "kernel update".to_owned(),
         monitors: vec![Name::parse("api").unwrap()],
         labels: BTreeMap::from([("team".to_owned(), "web".to_owned())]),

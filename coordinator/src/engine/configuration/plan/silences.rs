@@ -1,0 +1,117 @@
+//! Plans the changes to silences and maintenance windows.
+
+use std::collections::BTreeSet;
+
+use vigilmon_common::id::SilenceId;
+use vigilmon_common::references::existing;
+use vigilmon_common::silence::{SILENCES_MAX, Silence, pair_with_stored};
+
+use super::{Channels, Names, Planner, Save, Wanted, Watched};
+
+impl Planner<'_> {
+    pub(super) fn silences(&mut self, wanted: &Wanted, channels: &Channels, watched: &Watched) {
+        let (on, now) = (self.input.on, self.input.now);
+        let declared = self.declared_silences(wanted, &Names { channels, watched });
+        if declared.is_empty() {
+            return;
+        }
+        let stored: Vec<&Silence> = on.silences.iter().filter(|one| !one.is_over(now)).collect();
+        // Compared as `export` writes them: without references to removed objects.
+        let exported = stored.iter().map(|&one| Silence {
+            monitors: self.without_stale(&one.monitors, watched),
+            channels: existing(&one.channels, |id| on.channels.contains_key(id))
+                .unwrap_or_else(|| one.channels.clone()),
+            ..one.clone()
+        });
+        let exported: Vec<Silence> = exported.collect();
+        let pairs = pair_with_stored(
+            &declared.iter().map(|(_, one)| one).collect::<Vec<_>>(),
+            &exported,
+        );
+        for ((at, silence), pair) in declared.into_iter().zip(pairs) {
+            let has_ended = silence.is_over(now);
+            // The matchers of a past entry are not resolved, so only its name can identify it.
+            let pair = pair.filter(|_| !has_ended || silence.is_named());
+            let former = pair.map(|index| stored[index]);
+            let saved = match former {
+                None if has_ended => {
+                    let name = if silence.is_named() {
+                        format!("{} {}", silence.kind(), silence.name())
+                    } else {
+                        at
+                    };
+                    self.out
+                        .notes
+                        .push(format!("{name} is in the past and has no effect"));
+                    None
+                }
+                Some(former) if has_ended => Some(Silence {
+                    ended_at: Some(now),
+                    ..former.clone()
+                }),
+                _ if pair.is_some_and(|index| silence.has_same_definition(&exported[index])) => {
+                    None
+                }
+                _ => Some(silence.replacing(former)),
+            };
+            match saved {
+                Some(now) => self.out.silences.push(Save {
+                    former: former.cloned(),
+                    now,
+                }),
+                None => self.out.unchanged += 1,
+            }
+        }
+        self.evict_silences();
+    }
+
+    /// The valid entries of both lists, each with its path.
+    fn declared_silences(&mut self, wanted: &Wanted, names: &Names<'_>) -> Vec<(String, Silence)> {
+        let mut declared = Vec::new();
+        let mut seen = BTreeSet::new();
+        for (list, drafts) in [
+            ("silences", &wanted.silences),
+            ("maintenance", &wanted.maintenance),
+        ] {
+            if drafts.len() > SILENCES_MAX {
+                self.too_many_silences(list);
+                continue;
+            }
+            for (index, draft) in drafts.iter().enumerate() {
+                let at = format!("{list}[{index}]");
+                match draft.check_declared(names, self.new_id(SilenceId::new), self.input.now) {
+                    Ok(silence) if silence.is_named() && !seen.insert(silence.name()) => {
+                        self.twice(&at, &silence.name())
+                    }
+                    Ok(silence) => declared.push((at, silence)),
+                    Err(below) => self.note_below(&at, below),
+                }
+            }
+        }
+        declared
+    }
+
+    fn evict_silences(&mut self) {
+        let (stored, now) = (&self.input.on.silences, self.input.now);
+        let created = self
+            .out
+            .silences
+            .iter()
+            .filter(|save| save.former.is_none())
+            .count();
+        let excess = (stored.len() + created).saturating_sub(SILENCES_MAX);
+        let past = stored.iter().filter(|one| one.is_over(now));
+        self.out.evicted_silences = past.take(excess).map(|one| one.id).collect();
+        if self.out.evicted_silences.len() < excess {
+            self.too_many_silences("silences");
+        }
+    }
+
+    fn too_many_silences(&mut self, list: &str) {
+        self.problems.add(
+            list,
+            format!("exceeds the limit of {SILENCES_MAX} silences and maintenance windows"),
+            "remove some; one silence can cover several monitors or a label",
+        );
+    }
+}

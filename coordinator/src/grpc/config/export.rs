@@ -1,0 +1,266 @@
+//! Exports the configuration in a form that `Apply` accepts, on this coordinator or on another one.
+//!
+//! References to removed objects are dropped. An object that would match or show nothing is omitted
+//! and reported, because an empty matcher would match everything.
+
+use prost::Message;
+use tonic::Status;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
+use vigilmon_common::notify::service::URL;
+use vigilmon_common::plural::counted;
+use vigilmon_common::references::existing;
+use vigilmon_common::silence::Silence;
+use vigilmon_common::time::Time;
+use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
+use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
+use vigilmon_proto::convert::monitor::monitor_to_wire;
+use vigilmon_proto::convert::silence::definition_to_wire;
+use vigilmon_proto::convert::spec::kind_to_wire;
+use vigilmon_proto::convert::status_page::status_page_to_wire;
+use vigilmon_proto::limits::PAGE_BYTES;
+use vigilmon_proto::v1;
+use vigilmon_proto::v1::channel::Kind;
+
+use crate::engine::Configuration;
+use crate::secret::SecretKey;
+
+pub(super) struct Export<'a> {
+    pub(super) on: &'a Configuration,
+    pub(super) project: &'a str,
+    pub(super) now: Time,
+    /// Decrypts channel secrets. Without it, all secrets are redacted.
+    pub(super) key: Option<&'a SecretKey>,
+}
+
+impl Export<'_> {
+    /// The configuration in parts that fit the message size limit of any client.
+    pub(super) fn parts(&self) -> Result<Vec<v1::Configuration>, Status> {
+        let regions = self.on.regions.values().map(|region| v1::Region {
+            id: region.region.to_string(),
+            display_name: region.display_name.clone().unwrap_or_default(),
+            ..v1::Region::default()
+        });
+        let mut parts = Parts::of(v1::Configuration {
+            regions: regions.collect(),
+            ..v1::Configuration::default()
+        });
+        self.channels(&mut parts)?;
+        self.routes(&mut parts);
+        self.monitors(&mut parts);
+        self.status_pages(&mut parts);
+        self.silences(&mut parts);
+        parts.full.push(parts.last);
+        Ok(parts.full)
+    }
+
+    fn channel_name(&self, id: ChannelId) -> Option<Name> {
+        self.on
+            .channels
+            .get(&id)
+            .map(|channel| channel.name.clone())
+    }
+
+    fn channels(&self, parts: &mut Parts) -> Result<(), Status> {
+        let mut channels: Vec<&Channel> = self.on.channels.values().collect();
+        channels.sort_by(|a, b| a.name.cmp(&b.name));
+        for channel in channels {
+            let mut wire = channel_to_wire(channel, self.project, &|id| self.channel_name(id));
+            if let (Some(key), Some(kind)) = (self.key, &mut wire.kind) {
+                reveal(kind, channel, key)?;
+            }
+            let has_secrets = matches!(
+                channel.kind,
+                ChannelKind::Webhook { .. } | ChannelKind::Post { .. }
+            );
+            let part = parts.with_room(&wire);
+            part.redacted |= has_secrets && self.key.is_none();
+            part.channels.push(wire);
+        }
+        Ok(())
+    }
+
+    fn routes(&self, parts: &mut Parts) {
+        let mut routes: Vec<&Route> = self.on.routes.values().collect();
+        routes.sort_by(|a, b| a.name.cmp(&b.name));
+        let mut exported = 0;
+        for &route in &routes {
+            let Some(monitors) = existing(&route.monitors, |name| self.on.is_watched(name)) else {
+                parts.omit(format!("route {}: its monitors were removed", route.name));
+                continue;
+            };
+            let route = Route {
+                monitors,
+                ..route.clone()
+            };
+            let wire = route_to_wire(&route, self.project, &|id| self.channel_name(id));
+            parts.with_room(&wire).routes.push(wire);
+            exported += 1;
+        }
+        if exported == 0 && !routes.is_empty() {
+            parts
+                .omit("all routes: a coordinator without routes notifies every channel".to_owned());
+        }
+    }
+
+    fn monitors(&self, parts: &mut Parts) {
+        let channel_name = |id| self.channel_name(id);
+        for monitor in self.on.monitors.values() {
+            let mut wire = monitor_to_wire(monitor, self.project, None, &channel_name);
+            let complete = Some(kind_to_wire(&monitor.spec.kind));
+            let spec = wire.spec.get_or_insert_default();
+            let redacted = self.key.is_none() && spec.kind != complete;
+            if self.key.is_some() {
+                spec.kind = complete;
+            }
+            let part = parts.with_room(&wire);
+            part.redacted |= redacted;
+            part.monitors.push(wire);
+        }
+        for heartbeat in self.on.heartbeats.values() {
+            let wire = heartbeat_to_wire(heartbeat, self.project, None, &channel_name);
+            parts.with_room(&wire).heartbeats.push(wire);
+        }
+    }
+
+    fn status_pages(&self, parts: &mut Parts) {
+        let watched = self.on.watched_names();
+        let mut pages: Vec<_> = self.on.status_pages.values().collect();
+        pages.sort_by(|a, b| a.slug.cmp(&b.slug));
+        for page in pages {
+            if page.entries.is_empty() {
+                parts.omit(format!(
+                    "status page {}: its monitors were removed",
+                    page.slug
+                ));
+                continue;
+            }
+            let wire = status_page_to_wire(page, self.project, &|id| watched.get(&id).cloned());
+            parts.with_room(&wire).status_pages.push(wire);
+        }
+    }
+
+    fn silences(&self, parts: &mut Parts) {
+        let current = self.on.silences.iter().filter(|one| !one.is_over(self.now));
+        let (ad_hoc, mut silences): (Vec<&Silence>, Vec<&Silence>) =
+            current.partition(|one| one.is_ad_hoc());
+        silences.sort_by_cached_key(|one| one.name());
+        for silence in silences {
+            let monitors = existing(&silence.monitors, |name| self.on.is_watched(name));
+            let channels = existing(&silence.channels, |id| self.on.channels.contains_key(id));
+            let removed = if monitors.is_none() {
+                "monitors"
+            } else {
+                "channels"
+            };
+            let (Some(monitors), Some(channels)) = (monitors, channels) else {
+                parts.omit(format!(
+                    "{} {}: its {removed} were removed",
+                    silence.kind(),
+                    silence.name()
+                ));
+                continue;
+            };
+            let silence = Silence {
+                monitors,
+                channels,
+                ..silence.clone()
+            };
+            let wire = definition_to_wire(&silence, &|id| self.channel_name(id));
+            let part = parts.with_room(&wire);
+            match silence.maintenance {
+                Some(_) => part.maintenance.push(wire),
+                None => part.silences.push(wire),
+            }
+        }
+        if !ad_hoc.is_empty() {
+            let count = counted(ad_hoc.len(), "one-time silence");
+            parts.omit(format!("{count}: see `vigilmon silence list`"));
+        }
+    }
+}
+
+/// Replaces the placeholders of a channel with its decrypted secrets.
+fn reveal(wire: &mut Kind, channel: &Channel, key: &SecretKey) -> Result<(), Status> {
+    let decrypt = |sealed: &Sealed| match key.unseal_text(&sealed.0) {
+        Ok(text) => Ok(String::clone(&text)),
+        Err(error) => Err(Status::failed_precondition(format!(
+            "cannot decrypt the secrets of channel `{}`: {error}",
+            channel.name
+        ))),
+    };
+    let fill = |text: &mut String, stored: Option<&StoredValue>| -> Result<(), Status> {
+        if let Some(StoredValue::Secret(sealed)) = stored {
+            *text = decrypt(sealed)?;
+        }
+        Ok(())
+    };
+    match (wire, &channel.kind) {
+        (
+            Kind::Webhook(wire),
+            ChannelKind::Webhook {
+                url,
+                secret,
+                template,
+                headers,
+                ..
+            },
+        ) => {
+            wire.url = decrypt(url)?;
+            wire.secret = decrypt(secret)?;
+            if let Some(template) = template {
+                wire.template = decrypt(template)?;
+            }
+            for header in &mut wire.headers {
+                fill(&mut header.value, headers.get(&header.name))?;
+            }
+        }
+        (Kind::Slack(wire), ChannelKind::Post { settings, .. }) => {
+            fill(&mut wire.url, settings.get(URL))?
+        }
+        (Kind::Discord(wire), ChannelKind::Post { settings, .. }) => {
+            fill(&mut wire.url, settings.get(URL))?
+        }
+        (Kind::Service(wire), ChannelKind::Post { settings, .. }) => {
+            for (name, value) in &mut wire.settings {
+                fill(value, settings.get(name))?;
+            }
+        }
+        // The other types have no secrets.
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Parts as they fill.
+struct Parts {
+    full: Vec<v1::Configuration>,
+    last: v1::Configuration,
+    bytes: usize,
+}
+
+impl Parts {
+    fn of(first: v1::Configuration) -> Self {
+        Self {
+            full: Vec::new(),
+            bytes: first.encoded_len(),
+            last: first,
+        }
+    }
+
+    fn omit(&mut self, description: String) {
+        self.with_room(&description).omitted.push(description);
+    }
+
+    /// The part that has room for an object.
+    fn with_room(&mut self, object: &impl Message) -> &mut v1::Configuration {
+        let bytes = object.encoded_len();
+        self.bytes += bytes;
+        if self.bytes > PAGE_BYTES {
+            self.full.push(std::mem::take(&mut self.last));
+            self.bytes = bytes;
+        }
+        &mut self.last
+    }
+}
