@@ -4,7 +4,12 @@
 //! quotes, VALUE a JSON literal. An assertion holds when the path selects at least one node and
 //! every node satisfies it.
 
-use std::cmp::Ordering;
+mod compare;
+mod diagnosis;
+pub(super) mod document;
+mod evaluate;
+mod number;
+
 use std::fmt;
 
 use serde_json::Value;
@@ -20,6 +25,9 @@ pub const JSON_ASSERTION_MAX: usize = path_guard::PATH_MAX + 1024;
 #[derive(Clone)]
 pub struct JsonAssertion {
     text: String,
+    /// Where the path ends and where the value starts in `text`.
+    path_end: usize,
+    literal_start: usize,
     path: JsonPath,
     op: JsonOp,
     value: Value,
@@ -28,11 +36,11 @@ pub struct JsonAssertion {
 /// What must hold of every selected node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum JsonOp {
-    /// Equal to the value; numbers by their size.
+    /// Equal to the value. A number equals a string that contains the same number.
     Equal,
-    /// Not equal to it.
+    /// Comparable with the value, and different from it.
     NotEqual,
-    /// Less: numbers by their size, texts by their characters; others never are.
+    /// Less. Numbers are compared numerically, even inside strings.
     Less,
     /// Less or equal.
     LessOrEqual,
@@ -79,6 +87,18 @@ pub enum InvalidJsonAssertion {
     /// `exists` takes no value.
     #[error("unexpected value `{0}` after `exists`")]
     ValueAfterExists(String),
+    /// Nothing follows the operator.
+    #[error("the value is missing after `{0}`")]
+    NoValue(String),
+    /// The value is a path.
+    #[error("a path cannot be compared with another path (`{0}`), only with a JSON value")]
+    PathAsValue(String),
+    /// An operator of another language.
+    #[error("`{0}` is not a supported operator")]
+    Operator(String),
+    /// Several comparisons are combined.
+    #[error("unexpected `{0}`: one assertion holds one comparison")]
+    Logical(String),
 }
 
 /// Whether an assertion held, and if not, what was seen.
@@ -101,6 +121,17 @@ impl JsonAssertion {
     /// # Errors
     /// Its path, operator or value is wrong, or the path could cost too much.
     pub fn parse(text: &str) -> Result<Self, InvalidJsonAssertion> {
+        Self::parse_exact(text).map_err(|error| diagnosis::diagnose(text, error).0)
+    }
+
+    /// How to fix an assertion that [`Self::parse`] rejects. Empty for a valid assertion.
+    #[must_use]
+    pub fn remedy(text: &str) -> String {
+        let error = Self::parse_exact(text).err();
+        error.map_or_else(String::new, |error| diagnosis::diagnose(text, error).1)
+    }
+
+    fn parse_exact(text: &str) -> Result<Self, InvalidJsonAssertion> {
         if text.len() > JSON_ASSERTION_MAX {
             return Err(InvalidJsonAssertion::TooLong);
         }
@@ -110,22 +141,25 @@ impl JsonAssertion {
         let path = text[..at].trim_end();
         let literal = text[at + written.len()..].trim();
         path_guard::check(path)?;
-        let parsed = JsonPath::parse(path)
-            .map_err(|error| InvalidJsonAssertion::Path(cut(path), error.message().to_owned()))?;
+        let parsed = JsonPath::parse(path).map_err(|error| {
+            let valid = &path[..path.floor_char_boundary(error.position())];
+            let cause = format!("syntax error at character {}", valid.chars().count() + 1);
+            InvalidJsonAssertion::Path(cut(path), cause)
+        })?;
         let value = match op {
             JsonOp::Exists if literal.is_empty() => Value::Null,
             JsonOp::Exists => return Err(InvalidJsonAssertion::ValueAfterExists(cut(literal))),
-            JsonOp::Equal
-            | JsonOp::NotEqual
-            | JsonOp::Less
-            | JsonOp::LessOrEqual
-            | JsonOp::Greater
-            | JsonOp::GreaterOrEqual
-            | JsonOp::Contains => serde_json::from_str(literal)
-                .map_err(|_| InvalidJsonAssertion::Value(cut(literal)))?,
+            _ if literal.is_empty() => return Err(InvalidJsonAssertion::NoValue(written.into())),
+            // Older agents reject the extensions that `document` accepts.
+            JsonOp::Equal | JsonOp::NotEqual | JsonOp::Less | JsonOp::LessOrEqual | JsonOp::Greater | JsonOp::GreaterOrEqual | JsonOp::Contains => serde_json::from_str::<Value>(literal)
+                .ok()
+                .and_then(|_| document::parse(literal).ok())
+                .ok_or_else(|| InvalidJsonAssertion::Value(cut(literal)))?,
         };
         let text = format!("{path} {written} {literal}").trim_end().to_owned();
         Ok(Self {
+            path_end: path.len(),
+            literal_start: text.len() - literal.len(),
             text,
             path: parsed,
             op,
@@ -139,95 +173,47 @@ impl JsonAssertion {
         &self.text
     }
 
-    /// Judges a document.
-    #[must_use]
-    pub fn judge(&self, document: &Value) -> Held {
-        self.judge_masked(document, &SentSecrets::default())
+    fn path_text(&self) -> &str {
+        &self.text[..self.path_end]
     }
 
-    pub(super) fn judge_masked(&self, document: &Value, secrets: &SentSecrets) -> Held {
-        let nodes = self.path.query(document);
-        if nodes.is_empty() {
-            return Held::NothingSelected;
-        }
-        let failing = nodes.iter().find(|node| !self.op.holds(node, &self.value));
-        match failing {
-            Some(node) => Held::Was(cut_masked(&node.to_string(), secrets)),
-            None => Held::Yes,
-        }
+    fn literal_text(&self) -> &str {
+        &self.text[self.literal_start..]
     }
 }
 
-impl JsonOp {
-    fn holds(self, node: &Value, value: &Value) -> bool {
-        let order = || compare(node, value);
-        match self {
-            Self::Equal => equal(node, value),
-            Self::NotEqual => !equal(node, value),
-            Self::Less => order() == Some(Ordering::Less),
-            Self::LessOrEqual => order().is_some_and(Ordering::is_le),
-            Self::Greater => order() == Some(Ordering::Greater),
-            Self::GreaterOrEqual => order().is_some_and(Ordering::is_ge),
-            Self::Contains => contains(node, value),
-            Self::Exists => true,
-        }
-    }
-}
-
-fn equal(node: &Value, value: &Value) -> bool {
-    match (node, value) {
-        (Value::Number(_), Value::Number(_)) => compare(node, value) == Some(Ordering::Equal),
-        _ => node == value,
-    }
-}
-
-fn compare(node: &Value, value: &Value) -> Option<Ordering> {
-    match (node, value) {
-        (Value::Number(a), Value::Number(b)) => {
-            if let (Some(a), Some(b)) = (a.as_i64(), b.as_i64()) {
-                return Some(a.cmp(&b));
-            }
-            if let (Some(a), Some(b)) = (a.as_u64(), b.as_u64()) {
-                return Some(a.cmp(&b));
-            }
-            a.as_f64()?.partial_cmp(&b.as_f64()?)
-        }
-        (Value::String(a), Value::String(b)) => Some(a.cmp(b)),
-        _ => None,
-    }
-}
-
-fn contains(node: &Value, value: &Value) -> bool {
-    if let Value::Array(elements) = node {
-        return elements.iter().any(|element| equal(element, value));
-    }
-    match (node, value) {
-        (Value::String(text), Value::String(part)) => text.contains(part.as_str()),
-        (Value::Object(entries), Value::String(key)) => entries.contains_key(key),
-        _ => false,
-    }
-}
-
-/// Finds the last operator outside brackets and quotes: its place, how it is written, what it is.
-fn last_operator(text: &str) -> Option<(usize, &'static str, JsonOp)> {
-    let bytes = text.as_bytes();
-    let (mut found, mut depth, mut quote) = (None, 0_usize, None);
-    let mut at = 0;
-    while at < bytes.len() {
-        let byte = bytes[at];
-        match (quote, byte) {
-            (Some(_), b'\\') => at += 1,
-            (Some(open), _) => quote = (byte != open).then_some(open),
-            (None, b'\'' | b'"') => quote = Some(byte),
-            (None, b'[' | b'(' | b'{') => depth += 1,
-            (None, b']' | b')' | b'}') => depth = depth.saturating_sub(1),
-            (None, _) if depth == 0 => {
-                if let Some((written, op)) = operator_at(bytes, at) {
-                    found = Some((at, written, op));
-                    at += written.len() - 1;
-                }
-            }
+/// `text` with everything inside quotes and brackets replaced by `_`. Byte offsets are preserved.
+fn outline(text: &str) -> String {
+    let mut outline = String::with_capacity(text.len());
+    let (mut depth, mut quote, mut is_escaped) = (0_usize, None, false);
+    for c in text.chars() {
+        let was_inside = depth > 0 || quote.is_some();
+        match (quote, c) {
+            (Some(_), _) if is_escaped => is_escaped = false,
+            (Some(_), '\\') => is_escaped = true,
+            (Some(open), _) => quote = (c != open).then_some(open),
+            (None, '\'' | '"') => quote = Some(c),
+            (None, '[' | '(' | '{') => depth += 1,
+            (None, ']' | ')' | '}') => depth = depth.saturating_sub(1),
             (None, _) => {}
+        }
+        if was_inside && (depth > 0 || quote.is_some()) {
+            outline.extend(std::iter::repeat_n('_', c.len_utf8()));
+        } else {
+            outline.push(c);
+        }
+    }
+    outline
+}
+
+/// Finds the last operator outside brackets and quotes: its offset, its spelling and its meaning.
+fn last_operator(text: &str) -> Option<(usize, &'static str, JsonOp)> {
+    let outline = outline(text);
+    let (mut found, mut at) = (None, 0);
+    while at < outline.len() {
+        if let Some((written, op)) = operator_at(outline.as_bytes(), at) {
+            found = Some((at, written, op));
+            at += written.len() - 1;
         }
         at += 1;
     }
@@ -247,7 +233,7 @@ fn operator_at(bytes: &[u8], at: usize) -> Option<(&'static str, JsonOp)> {
     (!is_word || alone).then_some((written, op))
 }
 
-fn cut(text: &str) -> String {
+pub(super) fn cut(text: &str) -> String {
     cut_masked(text, &SentSecrets::default())
 }
 

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::{Held, JsonAssertion, Pattern, white_space};
+use super::json::document::{self, SyntaxError};
+use super::{JsonAssertion, Pattern, white_space};
 use crate::duration;
 use crate::monitor::http::{DegradedLatency, ExpectHeader};
 use crate::monitor::{HttpSpec, Options};
@@ -151,7 +152,7 @@ struct Seen<'a> {
     answer: &'a Answer<'a>,
     secrets: &'a SentSecrets,
     text: OnceCell<Cow<'a, str>>,
-    json: OnceCell<Option<Value>>,
+    json: OnceCell<Result<Value, SyntaxError>>,
 }
 
 impl<'a> Seen<'a> {
@@ -169,9 +170,10 @@ impl<'a> Seen<'a> {
             .get_or_init(|| String::from_utf8_lossy(self.answer.body))
     }
 
-    fn json(&self) -> Option<&Value> {
-        let parse = || serde_json::from_slice(self.answer.body).ok();
-        self.json.get_or_init(parse).as_ref()
+    fn json(&self) -> Result<&Value, &SyntaxError> {
+        self.json
+            .get_or_init(|| document::parse(self.text()))
+            .as_ref()
     }
 }
 
@@ -307,6 +309,7 @@ fn contains(keyword: &str, seen: &Seen<'_>) -> Option<Failure> {
     let said = format!("body does not contain `{keyword}`");
     let near_miss = seen
         .json()
+        .ok()
         .filter(|_| white_space::same_without(seen.text(), keyword));
     let Some(document) = near_miss else {
         return Some(not_met(
@@ -326,31 +329,30 @@ fn contains(keyword: &str, seen: &Seen<'_>) -> Option<Failure> {
 }
 
 fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
-    let text = assertion.as_str();
-    let Some(document) = seen.json() else {
-        let said = format!("body is not JSON, so `{text}` cannot be evaluated");
-        return Some(not_met(
-            seen,
-            ReasonCode::HttpJson,
-            said,
-            "the body is not JSON",
-        ));
+    // A long assertion must leave room for the cause.
+    let text = || super::json::cut(assertion.as_str());
+    let document = match seen.json() {
+        Ok(document) => document,
+        Err(error) => {
+            let cause = match seen.text().trim_start().chars().next() {
+                None => "it is empty".to_owned(),
+                Some('<') => format!("it looks like HTML or XML: {error}"),
+                Some(_) => error.to_string(),
+            };
+            let reason = format!(
+                "body is not JSON ({cause}), so `{}` cannot be evaluated",
+                text()
+            );
+            let evidence = format!("the body is not JSON ({cause})");
+            return Some(not_met(seen, ReasonCode::HttpJson, reason, &evidence));
+        }
     };
-    match assertion.judge_masked(document, seen.secrets) {
-        Held::Yes => None,
-        Held::NothingSelected => {
-            let said = format!("`{text}` failed: path not found");
-            Some(Failure::new(ReasonCode::HttpJson, said, "path not found"))
-        }
-        Held::Was(node) => {
-            let said = format!("`{text}` failed: got {node}");
-            Some(Failure::new(
-                ReasonCode::HttpJson,
-                said,
-                format!("got {node}"),
-            ))
-        }
-    }
+    let violation = assertion.violation(document, seen.secrets)?;
+    let reason = format!("`{}` failed: {}", text(), violation.text);
+    Some(Failure {
+        hint: violation.hint.to_owned(),
+        ..Failure::new(ReasonCode::HttpJson, reason, violation.text)
+    })
 }
 
 /// A demand that what was read of the body does not meet: truncated, if there was more.

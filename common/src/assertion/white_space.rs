@@ -79,7 +79,8 @@ fn path_to(document: &Value, key: &str, value: &Value, path: String) -> Option<S
     entries.find_map(|(name, next)| path_to(next, key, value, format!("{path}{}", step(name))))
 }
 
-fn step(key: &str) -> String {
+/// The segment of a JSONPath that selects `key`.
+pub(super) fn step(key: &str) -> String {
     let letter = |c: char| c.is_ascii_alphabetic() || c == '_';
     let plain = key.chars().all(|c| letter(c) || c.is_ascii_digit());
     if plain && key.starts_with(letter) {

@@ -46,14 +46,14 @@ fn operators_compare_as_people_expect() {
         "$.z == null",
         "$.a == [1, \"x\"]",
         "$.o == {\"k\": null}",
-        "$.s != 5",
+        "$.n == \"5\"",
         "$.n>4",
         "$.n==5",
     ] {
         assert!(holds(yes, &document), "{yes}");
     }
     for no in [
-        "$.n == \"5\"",
+        "$.s != 5",
         "$.s < 5",
         "$.s > 5",
         "$.a contains 2",
@@ -99,7 +99,7 @@ fn a_malformed_assertion_is_refused_by_what_is_wrong_with_it() {
     ));
     assert!(matches!(
         refused("$.status =="),
-        InvalidJsonAssertion::Value(_)
+        InvalidJsonAssertion::NoValue(_)
     ));
     assert!(matches!(
         refused("status == 1"),
@@ -180,6 +180,172 @@ fn an_assertion_is_equal_however_it_is_spaced() {
     let parse = |text| JsonAssertion::parse(text).unwrap();
     assert_eq!(parse("$.a==1"), parse("  $.a  ==  1 "));
     assert_eq!(parse("$.a==1").as_str(), "$.a == 1");
+}
+
+/// The operators among `== != < <= > >=` that pass for two JSON literals.
+fn passing(got: &str, expected: &str) -> String {
+    let document = document::parse(got).unwrap();
+    let operators = ["==", "!=", "<", "<=", ">", ">="].into_iter();
+    let passing = operators.filter(|op| holds(&format!("$ {op} {expected}"), &document));
+    passing.collect::<Vec<_>>().join(" ")
+}
+
+const LESS: &str = "!= < <=";
+const GREATER: &str = "!= > >=";
+const EQUAL: &str = "== <= >=";
+
+#[test]
+fn numbers_are_compared_numerically_with_or_without_quotes() {
+    let forms = |number: &str| [number.to_owned(), format!("\"{number}\"")];
+    for (small, large) in [
+        ("217.2", "400"),
+        ("400", "1500"),
+        ("-10", "-9.5"),
+        ("9e-3", "0.01"),
+        ("999", "1.5e+09"),
+        ("9007199254740992.0", "9007199254740993"),
+        ("-1", "18446744073709551615"),
+        (
+            "100000000000000000000000000001",
+            "100000000000000000000000000002",
+        ),
+    ] {
+        for small in forms(small) {
+            for large in forms(large) {
+                assert_eq!(passing(&small, &large), LESS, "{small} {large}");
+                assert_eq!(passing(&large, &small), GREATER, "{large} {small}");
+            }
+        }
+    }
+    for (text, number) in [
+        ("0", "0"),
+        ("-0.0", "0"),
+        ("1e3", "1000"),
+        (" 07 ", "7.0"),
+        ("0.1", "0.1"),
+    ] {
+        let text = format!("\"{text}\"");
+        assert_eq!(passing(&text, number), EQUAL, "{text}");
+        assert_eq!(passing(number, &text), EQUAL, "{text}");
+    }
+    for huge in ["Infinity", "1e999", "\"+Inf\""] {
+        assert_eq!(passing(huge, "1e300"), GREATER, "{huge}");
+    }
+    assert!(holds("$ contains 80", &json!(["80"])) && holds("$ contains \"80\"", &json!([80])));
+    assert!(!holds("$ != {\"a\": [1]}", &json!({"a": ["1.0"]})));
+}
+
+#[test]
+fn formatted_thresholds_are_ordered_only_against_the_same_format() {
+    for (got, expected, operators) in [
+        ("10m0s", "1m30s", "!="),
+        ("12,000", "5,000", "!="),
+        ("never", "2026-01-01", "!="),
+        ("09:15", "12:30", LESS),
+        ("2026-05-02T03:00:00+09:00", "2026-05-01T20:00:00Z", LESS),
+        ("2026-03-05T10:00:00Z", "2026-01-01", GREATER),
+    ] {
+        let [got, expected] = [got, expected].map(|text| format!("\"{text}\""));
+        assert_eq!(passing(&got, &expected), operators, "{got}");
+    }
+}
+
+#[test]
+fn values_that_cannot_be_compared_fail_every_operator() {
+    for got in [
+        "\"n/a\"",
+        "\"\"",
+        "\"1,500\"",
+        "\"1.2.3\"",
+        "NaN",
+        "true",
+        "[1]",
+        "{}",
+    ] {
+        assert_eq!(passing(got, "400"), "", "{got}");
+    }
+    for (got, expected) in [("5", "\"down\""), ("\"false\"", "false")] {
+        assert_eq!(passing(got, expected), "", "{got}");
+    }
+    assert_eq!(passing("\"timeout\"", "null"), "!=");
+    assert_eq!(passing("null", "\"timeout\""), "!=");
+    assert_eq!(passing("null", "400"), "!=");
+    assert_eq!(passing("null", "null"), "==");
+}
+
+#[test]
+fn two_strings_are_ordered_by_what_they_contain() {
+    for (got, expected, operators) in [
+        ("1.9.0", "1.10.0", LESS),
+        ("v2.0.0-rc1", "2.0", LESS),
+        ("1.10", "1.9.3", GREATER),
+        ("1500ms", "400ms", GREATER),
+        ("95 %", "100%", LESS),
+        ("2026-01-09T10:00:00Z", "2026-01-10", LESS),
+        ("1.10", "1.1", "!= <= >="),
+        ("2s", "400ms", "!="),
+        ("", "400", "!="),
+        ("1,500", "400", "!="),
+        ("unknown", "1.2.3", "!="),
+    ] {
+        assert_eq!(
+            passing(&format!("\"{got}\""), &format!("\"{expected}\"")),
+            operators,
+            "{got}"
+        );
+    }
+}
+
+#[test]
+fn a_failure_names_the_element_and_the_type_mismatch() {
+    let document = json!({
+        "disks": [{"name": "sda", "used": "12"}, {"name": "sdb", "used": "97"}, {"used": "?"}],
+        "by-host": {"db 1": {"up": "true"}},
+    });
+    for (text, described, hint) in [
+        (
+            "$.disks[*].used < 90",
+            r#"got "97" at $.disks[1].used (name "sdb"); 2 of 3 values failed"#,
+            "",
+        ),
+        (
+            "$.disks[?!@.name].used != 0",
+            r#"got "?" at $.disks[2].used, which is not a number"#,
+            "",
+        ),
+        (
+            "$..up == true",
+            r#"got "true" at $["by-host"]["db 1"].up, but a string cannot be compared with a boolean"#,
+            "double quotes",
+        ),
+        ("$.disks[0].used > 50", r#"got "12""#, ""),
+        (
+            "$.disks[?@.used == 12] exists",
+            "path not found",
+            "types must match",
+        ),
+        ("$.disks.length > 0", "path not found", "[2] exists"),
+    ] {
+        let assertion = JsonAssertion::parse(text).unwrap();
+        let violation = assertion
+            .violation(&document, &SentSecrets::default())
+            .unwrap();
+        assert_eq!(violation.text, described);
+        assert!(
+            violation.hint.contains(hint) && violation.hint.is_empty() == hint.is_empty(),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_location_of_a_failure_contains_no_secret() {
+    let mut secrets = SentSecrets::default();
+    secrets.add_parameter("token", "canary-1234");
+    let document = json!({"canary-1234": [{"id": "canary-1234", "up": false}]});
+    let assertion = JsonAssertion::parse("$..up == true").unwrap();
+    let violation = assertion.violation(&document, &secrets).unwrap();
+    assert_eq!(violation.text, r#"got false at $["…"][0].up (id "…")"#);
 }
 
 proptest! {

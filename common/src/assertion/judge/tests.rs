@@ -338,3 +338,27 @@ fn a_body_that_is_no_json_cannot_hold_a_json_assertion() {
     assert_eq!(code, ReasonCode::HttpJson);
     assert!(text.starts_with("body is not JSON"), "{text}");
 }
+
+#[test]
+fn non_finite_numbers_are_accepted_and_syntax_errors_have_a_position() {
+    let spec = spec(HttpDraft {
+        json: list(&["$.lag < 5"]),
+        ..HttpDraft::default()
+    });
+    let verdict = |body| judge(&spec, &answer(200, body));
+    assert_eq!(
+        verdict(r#"{"mean": NaN, "max": 1e999, "lag": "0.5"}"#).outcome,
+        Outcome::Up
+    );
+    for (body, reason) in [
+        (r#"{"lag": NaN}"#, "which is not a number"),
+        (
+            "{\n\"lag\": 1,\n}",
+            "not JSON (expected a key in double quotes at line 3, column 1)",
+        ),
+        ("", "not JSON (it is empty)"),
+    ] {
+        let verdict = verdict(body);
+        assert!(down(&verdict).1.contains(reason), "{verdict:?}");
+    }
+}

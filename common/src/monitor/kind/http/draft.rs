@@ -311,10 +311,7 @@ impl HttpDraft {
         for text in texts("json", self.json.as_deref(), problems) {
             match JsonAssertion::parse(&text) {
                 Ok(json) => spec.json.push(json),
-                Err(error) => {
-                    let remedy = "use an assertion such as '$.status == \"ok\"'";
-                    problems.add("json", error.to_string(), remedy);
-                }
+                Err(error) => problems.add("json", error.to_string(), JsonAssertion::remedy(&text)),
             }
         }
     }
