@@ -151,7 +151,13 @@ impl JsonAssertion {
             JsonOp::Exists => return Err(InvalidJsonAssertion::ValueAfterExists(cut(literal))),
             _ if literal.is_empty() => return Err(InvalidJsonAssertion::NoValue(written.into())),
             // Older agents reject the extensions that `document` accepts.
-            JsonOp::Equal | JsonOp::NotEqual | JsonOp::Less | JsonOp::LessOrEqual | JsonOp::Greater | JsonOp::GreaterOrEqual | JsonOp::Contains => serde_json::from_str::<Value>(literal)
+            JsonOp::Equal
+            | JsonOp::NotEqual
+            | JsonOp::Less
+            | JsonOp::LessOrEqual
+            | JsonOp::Greater
+            | JsonOp::GreaterOrEqual
+            | JsonOp::Contains => serde_json::from_str::<Value>(literal)
                 .ok()
                 .and_then(|_| document::parse(literal).ok())
                 .ok_or_else(|| InvalidJsonAssertion::Value(cut(literal)))?,

@@ -1,47 +1,39 @@
 //! One request and its answer on a connection, within bounds.
 //!
 //! Header sections are read up to 64 KiB and 500 lines, bodies up to 1 MiB after decoding; nothing
-//! that a server sends takes more memory than that. Within these bounds answers are taken as
-//! browsers take them: header lines may be folded, those that are malformed are ignored, and the
-//! end of a TLS connection needs no announcement. The connection is driven by the check itself and
-//! ends with it.
+//! that a server sends takes more memory than that. HTTP/1 responses are read as
+//! leniently as curl reads them ([`super::http1`]). The check drives the connection itself, and the
+//! connection ends with it.
 
 use std::error::Error as _;
 use std::future::poll_fn;
-use std::io;
 use std::pin::{Pin, pin};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll, ready};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use http::{HeaderMap, Request, Response, StatusCode, Version};
+use http::{HeaderMap, Method, Request, Response, StatusCode, Version};
 use http_body::Body as _;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
 use super::body::{self, Body, UnknownEncoding};
-use super::failure::{self, Failure};
+use super::exchange_error;
+use super::failure::Failure;
+use super::http1::{HEADER_LINES_MAX, HEADERS_MAX, Http1Stream, NORMALIZED_LINES_MAX};
 use super::trace::{Phase, Trace};
 
 /// How much of a body is read, in bytes after decoding.
 pub(super) const BODY_MAX: usize = 1024 * 1024;
-/// How long a header section may be, in bytes.
-const HEADERS_MAX: usize = 64 * 1024;
-/// How many lines it may have. hyper fills two arrays of this length for each answer.
-const HEADER_LINES_MAX: usize = 500;
-/// How much may come before the head of the answer is complete, in bytes. Interim answers (1xx) are
-/// skipped, and a server that sends nothing else would keep a thread busy.
-const UNANSWERED_MAX: usize = 4 * HEADERS_MAX;
 /// What HTTP/2 adds to the size of each header (RFC 9113, section 6.5.2).
 const HTTP2_OVERHEAD: usize = 32;
 
@@ -118,30 +110,24 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     trace.enter(Phase::FirstByte);
-    let seen = Seen::default();
     if request.version() == Version::HTTP_2 {
         let tasks = Tasks::default();
         let mut builder = http2::Builder::new(tasks.executor());
         let size = HEADERS_MAX + HEADER_LINES_MAX * HTTP2_OVERHEAD;
         builder.max_header_list_size(u32::try_from(size).unwrap_or(u32::MAX));
         let shaken = builder.handshake(TokioIo::new(stream)).await;
-        let (mut sender, connection) = shaken.map_err(|e| broken(&e, &seen, trace))?;
+        let (mut sender, connection) = shaken.map_err(|e| broken(&e, trace))?;
         let sent = sender.send_request(request);
-        drive(connection, answer(sent, reading, &seen, trace)).await
+        drive(connection, answer(sent, reading, trace)).await
     } else {
         let mut builder = http1::Builder::new();
         builder
-            .max_header_size(HEADERS_MAX)
-            .max_headers(HEADER_LINES_MAX)
-            .allow_obsolete_multiline_headers_in_responses(true)
-            .allow_spaces_after_header_name_in_responses(true)
+            .max_headers(NORMALIZED_LINES_MAX)
             .ignore_invalid_headers_in_responses(true);
-        let stream = Http1Stream {
-            stream,
-            seen: &seen,
-        };
+        let is_head = request.method() == Method::HEAD;
+        let stream = Http1Stream::new(stream, is_head, Arc::clone(&trace.has_received));
         let shaken = builder.handshake(TokioIo::new(stream)).await;
-        let (mut sender, mut connection) = shaken.map_err(|e| broken(&e, &seen, trace))?;
+        let (mut sender, mut connection) = shaken.map_err(|e| broken(&e, trace))?;
         let sent = sender.send_request(request);
         let connection = poll_fn(|context| {
             if encrypted {
@@ -151,7 +137,7 @@ where
                 connection.poll_without_shutdown(context)
             }
         });
-        drive(connection, answer(sent, reading, &seen, trace)).await
+        drive(connection, answer(sent, reading, trace)).await
     }
 }
 
@@ -203,94 +189,13 @@ async fn drive<T>(
     }
 }
 
-/// What a connection has brought so far: enough to tell which bound of a header section was passed.
-#[derive(Debug, Default)]
-struct Seen {
-    bytes: AtomicUsize,
-    lines: AtomicUsize,
-    answered: AtomicBool,
-}
-
-impl Seen {
-    fn count(&self, bytes: &[u8]) {
-        let before = self.bytes.fetch_add(bytes.len(), Ordering::Relaxed);
-        let of_headers = bytes.len().min(HEADERS_MAX.saturating_sub(before));
-        let lines = bytes[..of_headers].iter().filter(|&&byte| byte == b'\n');
-        self.lines.fetch_add(lines.count(), Ordering::Relaxed);
-    }
-
-    /// Whether too much has come for an answer that has not begun.
-    fn is_no_answer(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) > UNANSWERED_MAX
-            && !self.answered.load(Ordering::Relaxed)
-    }
-}
-
-/// A connection that speaks HTTP/1.1. Many servers end TLS without saying so. That is the end of
-/// the answer like any other: whether it is complete, its length or its last chunk says.
-struct Http1Stream<'a, S> {
-    stream: S,
-    seen: &'a Seen,
-}
-
-impl<S: AsyncRead + Unpin> AsyncRead for Http1Stream<'_, S> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        if self.seen.is_no_answer() {
-            return Poll::Ready(Err(io::ErrorKind::FileTooLarge.into()));
-        }
-        let before = buffer.filled().len();
-        let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
-        self.seen.count(&buffer.filled()[before..]);
-        Poll::Ready(match read {
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
-            read => read,
-        })
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for Http1Stream<'_, S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, pieces)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-}
-
 async fn answer(
     sent: impl Future<Output = hyper::Result<Response<Incoming>>>,
     reading: &Reading<'_>,
-    seen: &Seen,
     trace: &mut Trace,
 ) -> Result<Page, Broken> {
-    let response = sent.await.map_err(|error| broken(&error, seen, trace))?;
+    let response = sent.await.map_err(|error| broken(&error, trace))?;
     trace.leave();
-    seen.answered.store(true, Ordering::Relaxed);
     let (parts, mut incoming) = response.into_parts();
     trace.status = Some(parts.status.as_u16());
     let wanted = (reading.wanted)(parts.status, &parts.headers);
@@ -304,7 +209,7 @@ async fn answer(
     } else {
         trace.enter(Phase::Transfer);
         let read = reading.read(&mut incoming, &parts.headers, wanted).await;
-        let read = read.map_err(|error| error.into_broken(seen, trace))?;
+        let read = read.map_err(|error| error.into_broken(trace))?;
         trace.leave();
         read
     };
@@ -324,10 +229,10 @@ enum BodyError {
 }
 
 impl BodyError {
-    fn into_broken(self, seen: &Seen, trace: &Trace) -> Broken {
+    fn into_broken(self, trace: &Trace) -> Broken {
         let undecodable = |text: String| Failure::down(ReasonCode::HttpProtocol, text);
         match self {
-            Self::Exchange(error) => broken(&error, seen, trace),
+            Self::Exchange(error) => broken(&error, trace),
             Self::Undecodable => {
                 let text =
                     "cannot decode the body: it is truncated or does not match `Content-Encoding`";
@@ -500,72 +405,10 @@ fn reason(error: &hyper::Error) -> Option<h2::Reason> {
     error.source()?.downcast_ref::<h2::Error>()?.reason()
 }
 
-/// What an error of the exchange says.
-fn broken(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Broken {
+fn broken(error: &hyper::Error, trace: &Trace) -> Broken {
     if wants_http1(error) {
         Broken::WantsHttp1
     } else {
-        failed(error, seen, trace).into()
-    }
-}
-
-/// What an error says of an exchange over HTTP/2 that is not this module's.
-pub(super) fn failed_http2(error: &hyper::Error, trace: &Trace) -> Failure {
-    failed(error, &Seen::default(), trace)
-}
-
-fn failed(error: &hyper::Error, seen: &Seen, trace: &Trace) -> Failure {
-    let doing = if trace.status.is_some() {
-        "before the body was complete"
-    } else {
-        "before a response was received"
-    };
-    if seen.is_no_answer() {
-        let size = UNANSWERED_MAX / 1024;
-        let text = format!("no final response in the first {size} KiB, only 1xx responses");
-        return Failure::down(ReasonCode::HttpProtocol, text);
-    }
-    if error.is_parse_too_large() {
-        let text = if seen.lines.load(Ordering::Relaxed) > HEADER_LINES_MAX {
-            format!("the response headers have more than {HEADER_LINES_MAX} lines")
-        } else {
-            let size = HEADERS_MAX / 1024;
-            format!("the response headers are larger than {size} KiB")
-        };
-        return Failure::down(ReasonCode::HttpHeadersTooLarge, text);
-    }
-    if error.is_incomplete_message() || error.is_canceled() || error.is_closed() {
-        return Failure::down(
-            ReasonCode::HttpProtocol,
-            format!("connection closed {doing}"),
-        );
-    }
-    if error.is_parse() {
-        let text = format!("invalid HTTP response: {error}");
-        return Failure::down(ReasonCode::HttpProtocol, text);
-    }
-    let mut cause = error.source();
-    while let Some(current) = cause {
-        if let Some(error) = current.downcast_ref::<io::Error>() {
-            return failure::broken(error, doing);
-        }
-        if let Some(error) = current.downcast_ref::<h2::Error>() {
-            return Failure::down(ReasonCode::HttpProtocol, http2(error, doing));
-        }
-        cause = current.source();
-    }
-    let text = format!("request failed {doing}: {error}");
-    Failure::down(ReasonCode::HttpProtocol, text)
-}
-
-/// What an error of HTTP/2 itself says.
-fn http2(error: &h2::Error, doing: &str) -> String {
-    let reason = error.reason();
-    let reason = reason.as_ref().map_or("", h2::Reason::description);
-    if error.is_remote() {
-        format!("the server aborted the HTTP/2 request {doing}: {reason}")
-    } else {
-        let size = HEADERS_MAX / 1024;
-        format!("invalid HTTP/2 response, or its headers are larger than {size} KiB")
+        exchange_error::describe(error, trace).into()
     }
 }

@@ -173,10 +173,27 @@ pub(super) fn broken(error: &io::Error, doing: &str) -> Failure {
             format!("connection closed {doing}"),
         ),
         Kind::TimedOut => Failure::down(ReasonCode::Timeout, format!("connection lost {doing}")),
-        _ => Failure::down(
-            ReasonCode::HttpProtocol,
-            format!("connection failed {doing}: {}", plain(error)),
-        ),
+        _ => Failure::down(ReasonCode::HttpProtocol, other(error, doing)),
+    }
+}
+
+/// Describes an error without quoting a library. Only the operating system's text is repeated.
+fn other(error: &io::Error, doing: &str) -> String {
+    match error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<rustls::Error>())
+    {
+        Some(rustls::Error::AlertReceived(alert)) => {
+            format!(
+                "the server aborted the connection {doing} (TLS alert {})",
+                u8::from(*alert)
+            )
+        }
+        Some(_) => format!("the server sent invalid TLS data {doing}"),
+        None if error.raw_os_error().is_some() => {
+            format!("connection failed {doing}: {}", plain(error))
+        }
+        None => format!("connection failed {doing}"),
     }
 }
 

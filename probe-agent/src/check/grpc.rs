@@ -1,17 +1,20 @@
 //! One check of a gRPC server: a call of `grpc.health.v1.Health/Check`, which must answer SERVING.
 
-use std::pin::pin;
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use http::header::{CONTENT_TYPE, TE, USER_AGENT};
-use http::{HeaderMap, HeaderName, Request, Response, Version};
+use http::{HeaderMap, Request, Response, StatusCode, Version};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::TokioIo;
 use prost::Message;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -21,11 +24,12 @@ use vigilmon_common::monitor::GrpcSpec;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_runtime::clock::{self, Stopwatch};
 
-use super::exchange::{self, Tasks};
+use super::exchange::Tasks;
 use super::failure::Failure;
+use super::protocol::{self, Protocol};
 use super::tls::{PLAIN_FIRST, Peer};
 use super::trace::{Phase, Trace};
-use super::{Checker, connect, pause};
+use super::{Checker, connect, exchange_error, pause};
 use crate::probe::Checked;
 
 /// Longest answer that is read, in bytes; one of this protocol has seven.
@@ -38,6 +42,9 @@ const PREFIX: usize = 5;
 const CLOSE_TIME: Duration = Duration::from_millis(250);
 /// Longest text of a server that a reason repeats, in characters.
 const SHOWN_MAX: usize = 200;
+
+/// How much of the server's first bytes is kept to recognize another protocol.
+const GREETING_MAX: usize = 128;
 
 /// Makes one check.
 pub(super) async fn check(checker: &Checker, spec: &GrpcSpec, timeout: Duration) -> Checked {
@@ -96,14 +103,33 @@ where
     let tasks = Tasks::default();
     let mut builder = http2::Builder::new(tasks.executor());
     builder.max_header_list_size(HEADERS_MAX);
+    let greeting = Arc::new(OnceLock::new());
+    let (reader, writer) = tokio::io::split(stream);
+    let stream = tokio::io::join(
+        Recorder {
+            reader,
+            greeting: Arc::clone(&greeting),
+        },
+        writer,
+    );
+    let broken = |error: &hyper::Error, trace: &Trace| {
+        let other = greeting
+            .get()
+            .and_then(|greeting| other_protocol(greeting, spec, trace));
+        let failure = other.unwrap_or_else(|| exchange_error::describe(error, trace));
+        match failure.outcome.is_down() && failure.hint.is_empty() {
+            true => failure.with_hint(check_port(spec)),
+            false => failure,
+        }
+    };
     let shaken = builder.handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = shaken.map_err(|error| broken(&error, spec, trace))?;
+    let (mut sender, connection) = shaken.map_err(|error| broken(&error, trace))?;
     let mut connection = pin!(connection);
     let request = request(spec, &checker.user_agent)?;
     let (answered, is_over) = {
         let mut answer = pin!(async {
             let sent = sender.send_request(request).await;
-            let response = sent.map_err(|error| broken(&error, spec, trace))?;
+            let response = sent.map_err(|error| broken(&error, trace))?;
             trace.leave();
             trace.enter(Phase::Transfer);
             let read = read(response, spec, trace).await;
@@ -149,8 +175,8 @@ fn request(spec: &GrpcSpec, user_agent: &str) -> Result<Request<Full<Bytes>>, Fa
         .header(USER_AGENT, user_agent)
         .body(Full::new(body.freeze()));
     // Hosts that are no part of a URL were refused with the monitor.
-    request.map_err(|error| {
-        let text = format!("cannot build the request: {error}");
+    request.map_err(|_| {
+        let text = "cannot send the request: invalid address";
         Failure::ours(ReasonCode::AgentCapability, text)
     })
 }
@@ -161,12 +187,11 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
     let kind = head.headers.get(CONTENT_TYPE).map(|kind| kind.as_bytes());
     let is_grpc = kind.is_some_and(|kind| kind.starts_with(b"application/grpc"));
     if !is_grpc {
-        let text = format!("expected a gRPC response, got HTTP {}", head.status);
-        return Err(Failure::down(ReasonCode::HttpProtocol, text).with_hint(check_port(spec)));
+        return Err(not_grpc(head.status));
     }
     let body = Limited::new(body, ANSWER_MAX).collect().await;
     let body = body.map_err(|error| match error.downcast_ref::<hyper::Error>() {
-        Some(error) => broken(error, spec, trace),
+        Some(error) => exchange_error::describe(error, trace),
         // The only other one.
         None => {
             let size = ANSWER_MAX / 1024;
@@ -186,7 +211,12 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
         return Err(malformed("no message"));
     };
     let length = u32::from_be_bytes([a, b, c, d]);
-    if is_compressed != 0 || usize::try_from(length) != Ok(message.len()) {
+    if is_compressed != 0 {
+        return Err(malformed(
+            "the message is compressed, which the request did not allow",
+        ));
+    }
+    if usize::try_from(length) != Ok(message.len()) {
         let text = format!(
             "declared message length is {length}, received {}",
             message.len()
@@ -194,7 +224,7 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
         return Err(malformed(&text));
     }
     let message = HealthCheckResponse::decode(message);
-    let message = message.map_err(|error| malformed(&error.to_string()))?;
+    let message = message.map_err(|_| malformed("the message is not a HealthCheckResponse"))?;
     match message.status() {
         ServingStatus::Serving => Ok(()),
         status => {
@@ -209,15 +239,35 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
     }
 }
 
-/// The status of an answer. Details are left out: `tonic` panics on those that it cannot read.
+/// The status of a response. `tonic` is not used to parse it: it panics on invalid details, and
+/// replaces a message that is not UTF-8 with its own error.
 fn status(trailers: &HeaderMap) -> Option<Status> {
-    let known = ["grpc-status", "grpc-message"];
-    let known = known.into_iter().filter_map(|name| {
-        let name = HeaderName::from_static(name);
-        let value = trailers.get(&name)?.clone();
-        Some((name, value))
-    });
-    Status::from_header_map(&known.collect())
+    let code = Code::from_bytes(trailers.get("grpc-status")?.as_bytes());
+    let encoded = trailers
+        .get("grpc-message")
+        .map(|message| message.as_bytes());
+    // The message is percent-encoded, but the separators of a form have no meaning in it.
+    let encoded = String::from_utf8_lossy(encoded.unwrap_or_default())
+        .replace('+', "%2B")
+        .replace('&', "%26");
+    let form = format!("message={encoded}");
+    let (_, message) = url::form_urlencoded::parse(form.as_bytes()).next()?;
+    Some(Status::new(code, message))
+}
+
+fn not_grpc(status: StatusCode) -> Failure {
+    let phrase = status.canonical_reason().unwrap_or_default();
+    let text = format!(
+        "expected a gRPC response, got HTTP {} {phrase}",
+        status.as_u16()
+    );
+    let hint = match status.as_u16() {
+        502..=504 => "a proxy could not reach the gRPC server; check its backend",
+        _ => {
+            "check that a gRPC server listens on this port, and that any proxy forwards /grpc.health.v1.Health/Check to it"
+        }
+    };
+    Failure::down(ReasonCode::HttpProtocol, text.trim_end()).with_hint(hint)
 }
 
 /// The server answered with an error.
@@ -243,7 +293,13 @@ fn refused(status: &Status, spec: &GrpcSpec) -> Failure {
                 "" => format!("the health service returned {code:?}"),
                 said => format!("the health service returned {code:?}: {said}"),
             };
-            down(text, "check the server's logs")
+            let hint = match code {
+                Code::Unauthenticated | Code::PermissionDenied => {
+                    "gRPC checks send no token; exempt the health service from authentication, or set --client-cert"
+                }
+                _ => "check the server's logs",
+            };
+            down(text, hint)
         }
     }
 }
@@ -253,12 +309,42 @@ fn malformed(why: &str) -> Failure {
     Failure::down(ReasonCode::HttpProtocol, text)
 }
 
-/// What an error of the exchange says. Most often another server listens there, or one that wants TLS.
-fn broken(error: &hyper::Error, spec: &GrpcSpec, trace: &Trace) -> Failure {
-    let failure = exchange::failed_http2(error, trace);
-    match failure.outcome.is_down() && failure.hint.is_empty() {
-        true => failure.with_hint(check_port(spec)),
-        false => failure,
+/// The failure for a server whose first bytes are not HTTP/2.
+fn other_protocol(greeting: &[u8], spec: &GrpcSpec, trace: &Trace) -> Option<Failure> {
+    let down = |text: String| Failure::down(ReasonCode::HttpProtocol, text);
+    let received = protocol::quote(greeting, &trace.secrets);
+    Some(match Protocol::of(greeting) {
+        Protocol::Http2 => return None,
+        Protocol::Unknown if !Protocol::is_decided(greeting) => return None,
+        Protocol::Http1 => down(format!(
+            "the server responded with HTTP/1, but gRPC requires HTTP/2; received {received}"
+        )),
+        Protocol::Tls if !spec.over_tls => {
+            down("the server expects TLS on this port".to_owned()).with_hint("set --over-tls")
+        }
+        Protocol::Tls | Protocol::Unknown => {
+            down(format!("the response is not HTTP/2; received {received}"))
+        }
+    })
+}
+
+/// Records the first bytes that are read.
+struct Recorder<R> {
+    reader: R,
+    greeting: Arc<OnceLock<Vec<u8>>>,
+}
+
+impl<R: AsyncRead + Unpin> AsyncRead for Recorder<R> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let start = buffer.filled().len();
+        ready!(Pin::new(&mut self.reader).poll_read(context, buffer))?;
+        let received = buffer.filled()[start..].iter().take(GREETING_MAX);
+        self.greeting.get_or_init(|| received.copied().collect());
+        Poll::Ready(Ok(()))
     }
 }
 

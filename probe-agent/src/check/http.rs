@@ -9,7 +9,6 @@ use tokio::time::Instant;
 use vigilmon_common::assertion::{self, Answer, Needed, Verdict};
 use vigilmon_common::monitor::{HttpSpec, OwnCertificates};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::plural::counted;
 use vigilmon_common::redact::SentSecrets;
 use vigilmon_common::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
@@ -20,7 +19,7 @@ use super::failure::Failure;
 use super::redirect::{self, Hop};
 use super::tls::Peer;
 use super::trace::Trace;
-use super::{Checker, connect, pause, request, text};
+use super::{Checker, connect, pause, request, status_hint, text};
 use crate::probe::Checked;
 
 /// Bodies up to this are judged in place; larger ones might hold up other checks.
@@ -37,10 +36,12 @@ pub(super) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration)
     let walk = Box::pin(walk(checker, spec, deadline, &mut trace));
     let ran = pause::until(deadline, checker.bounds.late, walk).await;
     let took = watch.elapsed();
-    match trace.conclude(ran, timeout) {
-        Ok(page) => trace.explained(judged(spec, page, took, &trace).await),
+    let mut checked = match trace.conclude(ran, timeout) {
+        Ok((page, hop)) => trace.explained(judged(spec, &hop, page, took, &trace).await),
         Err(checked) => *checked,
-    }
+    };
+    redirect::name_hop(&mut checked.outcome, &trace.redirects);
+    checked
 }
 
 /// DNS and TLS errors name the host, which comes from the response if a redirect changed it.
@@ -62,13 +63,13 @@ fn mask_host(mut failure: Failure, spec: &HttpSpec, hop: &Hop, secrets: &SentSec
     failure
 }
 
-/// Follows the hops to the answer that counts.
+/// Follows redirects, and returns the final response with its request.
 async fn walk(
     checker: &Checker,
     spec: &HttpSpec,
     deadline: Instant,
     trace: &mut Trace,
-) -> Result<Page, Failure> {
+) -> Result<(Page, Hop), Failure> {
     let mut hop = Hop::first(spec);
     let mut cookies = Cookies::default();
     loop {
@@ -93,11 +94,11 @@ async fn walk(
             _ => hop.after(page.status.as_u16(), location, spec, &trace.secrets)?,
         };
         let Some(next) = next else {
-            return Ok(page);
+            return Ok((page, hop));
         };
         if trace.redirects.len() >= spec.follow_redirects as usize {
-            let text = format!("more than {}", counted(spec.follow_redirects, "redirect"));
-            return Err(Failure::down(ReasonCode::HttpRedirects, text));
+            let next = next.shown(location.unwrap_or_default(), &trace.secrets);
+            return Err(redirect::too_many(&trace.redirects, &next));
         }
         cookies.take(&hop.url, &page.headers, SystemClock::shared().now());
         for (name, value) in cookies.pairs() {
@@ -215,7 +216,11 @@ fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str
         .collect()
 }
 
-async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> Checked {
+async fn judged(spec: &HttpSpec, hop: &Hop, page: Page, took: Duration, trace: &Trace) -> Checked {
+    let status_hint = match spec.expect_status.contains(page.status.as_u16()) {
+        true => None,
+        false => status_hint::of(spec, hop, &page, &trace.secrets),
+    };
     let (verdict, excerpt) = if spec.reads_body() && page.body.len() > JUDGED_IN_PLACE {
         let (spec, secrets) = (spec.clone(), trace.secrets.clone());
         let judging = tokio::task::spawn_blocking(move || judge(&spec, &page, took, &secrets));
@@ -228,11 +233,10 @@ async fn judged(spec: &HttpSpec, page: Page, took: Duration, trace: &Trace) -> C
     let observation = match verdict.outcome {
         Outcome::Up => None,
         Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => {
-            let misdirected = trace.status.and_then(|status| spec.misdirected(status));
             Some(Box::new(Observation {
                 body_excerpt: excerpt,
                 assertions: verdict.assertions,
-                ..trace.observation(misdirected.unwrap_or(verdict.hint))
+                ..trace.observation(status_hint.unwrap_or(verdict.hint))
             }))
         }
     };

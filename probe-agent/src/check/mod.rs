@@ -17,6 +17,10 @@
 //! | [`tls`]     | the handshake, with the certificate recorded whatever it is     |
 //! | [`request`] | what is sent                                                    |
 //! | [`exchange`]| one request and its answer on a connection                      |
+//! | [`http1`]   | lenient reading of HTTP/1 responses                             |
+//! | [`exchange_error`] | reasons for failed exchanges                             |
+//! | [`protocol`]| which protocol a server's first bytes belong to                 |
+//! | [`status_hint`] | hints for unexpected statuses                               |
 //! | [`body`]    | a body as it comes: decoded and bounded                         |
 //! | [`text`]    | what a body says, whatever its charset                          |
 //! | [`redirect`]| where a hop leads                                               |
@@ -30,15 +34,19 @@ mod connect;
 mod cookies;
 mod dns;
 mod exchange;
+mod exchange_error;
 mod failure;
 mod grpc;
 mod http;
+mod http1;
 mod pause;
 mod ping;
+mod protocol;
 mod redirect;
 pub mod references;
 mod request;
 mod resolve;
+mod status_hint;
 mod tcp;
 mod text;
 mod tls;

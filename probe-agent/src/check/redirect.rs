@@ -9,14 +9,65 @@ use std::fmt::Write;
 
 use url::Url;
 use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
+use vigilmon_common::plural::counted;
 use vigilmon_common::redact::SentSecrets;
 
 use super::failure::Failure;
 
+/// Maximum length of a URL in a reason or hint, in bytes.
+const URL_MAX: usize = 100;
+const INVALID_LOCATION: &str = "invalid redirect location";
+
 /// Whether an answer with this status leads elsewhere, given that it says where.
 pub(super) fn is_one(status: u16) -> bool {
     matches!(status, 301 | 302 | 303 | 307 | 308)
+}
+
+/// The failure of a check whose `followed` redirects have reached the limit.
+pub(super) fn too_many(followed: &[String], next: &str) -> Failure {
+    let text = format!("more than {}", counted(followed.len(), "redirect"));
+    // A single repetition can be a page that sets a cookie and reloads itself.
+    let hint = match followed.iter().filter(|url| *url == next).count() {
+        0 | 1 => "monitor the final URL, or increase --follow-redirects".to_owned(),
+        _ => format!(
+            "the redirects form a loop through {}; fix it on the server",
+            shortened(next, URL_MAX)
+        ),
+    };
+    Failure::down(ReasonCode::HttpRedirects, text).with_hint(hint)
+}
+
+/// Adds the last redirect to the reason, because a notification shows only the monitor's own URL.
+pub(super) fn name_hop(outcome: &mut Outcome, followed: &[String]) {
+    let (Outcome::Down(reason) | Outcome::Inconclusive(reason), Some(url)) =
+        (outcome, followed.last())
+    else {
+        return;
+    };
+    // These concern the whole chain.
+    if reason.code == ReasonCode::Latency
+        || (reason.code == ReasonCode::HttpRedirects && !reason.text.starts_with(INVALID_LOCATION))
+    {
+        return;
+    }
+    let hop = format!(
+        " (redirected to {}, hop {})",
+        shortened(url, URL_MAX),
+        followed.len()
+    );
+    reason.text = shortened(&reason.text, REASON_TEXT_MAX - hop.len()) + &hop;
+}
+
+/// At most `max` bytes, including the ellipsis.
+fn shortened(text: &str, max: usize) -> String {
+    match text.len() > max {
+        true => format!(
+            "{}…",
+            &text[..text.floor_char_boundary(max - '…'.len_utf8())]
+        ),
+        false => text.to_owned(),
+    }
 }
 
 /// One request of a check.
@@ -82,7 +133,7 @@ impl Hop {
 
     fn target(&self, location: &str, secrets: &SentSecrets) -> Result<Url, Failure> {
         let nowhere = || {
-            let text = format!("invalid redirect location `{}`", secrets.url_like(location));
+            let text = format!("{INVALID_LOCATION} `{}`", secrets.url_like(location));
             Failure::down(ReasonCode::HttpRedirects, text)
         };
         let mut url = self.url.join(location).map_err(|_| nowhere())?;

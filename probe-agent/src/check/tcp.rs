@@ -19,6 +19,7 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 
 use super::failure::{self, Failure};
 use super::pause::Ran;
+use super::protocol::Protocol;
 use super::tls::Peer;
 use super::trace::{Phase, Trace};
 use super::{Checker, connect, pause, tls};
@@ -223,9 +224,15 @@ impl Question<'_> {
             cut_letters(&Escaped::of(beginning).to_string())
         };
         let expected = self.expect.map_or(&[][..], Escaped::as_bytes);
+        let hint = match Protocol::of(answer) {
+            Protocol::Tls if !self.over_tls => {
+                "the server expects TLS on this port; set --over-tls"
+            }
+            Protocol::Tls | Protocol::Http1 | Protocol::Http2 | Protocol::Unknown => "",
+        };
         let (expected, answer) = (shown(expected), shown(answer));
         let text = format!("`{expected}` not found {within}; received `{answer}`");
-        Failure::down(ReasonCode::TcpExpect, text)
+        Failure::down(ReasonCode::TcpExpect, text).with_hint(hint)
     }
 }
 

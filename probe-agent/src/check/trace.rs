@@ -3,6 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
@@ -47,6 +48,8 @@ pub(super) struct Trace {
     pub(super) redirects: Vec<String>,
     /// Whether a server wanted HTTP/1.1; then nothing else is offered for the rest of the check.
     pub(super) http1_only: bool,
+    /// Whether any byte of an HTTP/1 response has arrived. Shared with the connection.
+    pub(super) has_received: Arc<AtomicBool>,
     /// The secrets of all hops, to be masked wherever a result quotes the response.
     pub(super) secrets: SentSecrets,
 }
@@ -65,6 +68,7 @@ impl Trace {
             status: None,
             redirects: Vec::new(),
             http1_only: false,
+            has_received: Arc::default(),
             secrets: SentSecrets::default(),
         }
     }
@@ -179,6 +183,9 @@ impl Trace {
             Phase::Dns => "resolving the hostname",
             Phase::Connect => "connecting",
             Phase::Tls => "during the TLS handshake",
+            Phase::FirstByte if self.has_received.load(Ordering::Relaxed) => {
+                "reading the response headers"
+            }
             Phase::FirstByte => "waiting for the first byte of the response",
             Phase::Transfer => "reading the body",
         };

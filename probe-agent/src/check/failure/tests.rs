@@ -107,3 +107,24 @@ fn the_systems_numbers_are_left_out() {
     let failure = connect(&error, target(), &Only::default());
     assert!(!failure.outcome.reason().unwrap().text.contains("os error"));
 }
+
+#[test]
+fn a_broken_connection_does_not_quote_a_library() {
+    let alert = rustls::Error::AlertReceived(rustls::AlertDescription::InternalError);
+    for (error, text) in [
+        (
+            io::Error::other(alert),
+            "the server aborted the connection early (TLS alert 80)",
+        ),
+        (
+            io::Error::other(rustls::Error::DecryptError),
+            "the server sent invalid TLS data early",
+        ),
+        (
+            io::Error::other("state Foo { bar }"),
+            "connection failed early",
+        ),
+    ] {
+        assert_eq!(broken(&error, "early").outcome.reason().unwrap().text, text);
+    }
+}

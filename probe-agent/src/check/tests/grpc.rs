@@ -139,14 +139,14 @@ async fn answers_that_break_the_rules_are_down_in_words() {
             &[1, 0, 0, 0, 2, 8, 1][..],
             ok,
             ReasonCode::HttpProtocol,
-            "declared message length",
+            "the message is compressed",
         ),
         (&[0, 0][..], ok, ReasonCode::HttpProtocol, "no message"),
         (
             &[0, 0, 0, 0, 2, 255, 255][..],
             ok,
             ReasonCode::HttpProtocol,
-            "invalid gRPC response",
+            "invalid gRPC response: the message is not a HealthCheckResponse",
         ),
         (
             serving,
@@ -161,6 +161,12 @@ async fn answers_that_break_the_rules_are_down_in_words() {
             "larger than 1024 KiB",
         ),
         (&[][..], odd, ReasonCode::GrpcStatus, "Unavailable: not now"),
+        (
+            &[][..],
+            &[("grpc-status", "16"), ("grpc-message", "a+b&c=%FF")][..],
+            ReasonCode::GrpcStatus,
+            "Unauthenticated: a+b&c=\u{fffd}",
+        ),
     ] {
         let body: &'static [u8] = Box::leak(body.to_vec().into_boxed_slice());
         let address = answering(body, trailers, &mut servers).await;
@@ -214,4 +220,49 @@ async fn tls_to_a_plain_server_hints_at_the_flag() {
     assert_eq!(down(&checked).0, ReasonCode::TlsHandshake);
     let hint = checked.observation.unwrap().hint;
     assert_eq!(hint, "if the server does not use TLS, set --over-tls=false");
+}
+
+#[tokio::test]
+async fn another_protocol_on_the_port_is_named() {
+    for (greeting, reason) in [
+        (
+            &b"HTTP/1.1 505 No\r\n\r\n"[..],
+            "but gRPC requires HTTP/2; received `HTTP/1.1 505 No`",
+        ),
+        (
+            b"SSH-2.0-test\r\n",
+            "the response is not HTTP/2; received `SSH-2.0-test`",
+        ),
+        (
+            &[0x15, 3, 3, 0, 2, 2, 70],
+            "the server expects TLS on this port",
+        ),
+    ] {
+        let address = serve(move |mut stream| {
+            let _ = stream.write_all(greeting);
+            let _ = stream.shutdown(std::net::Shutdown::Write);
+            let _ = stream.read_to_end(&mut Vec::new());
+        });
+        let checked = ask(address, "", AMPLE).await;
+        assert!(down(&checked).1.ends_with(reason), "{checked:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_http2_reset_is_reported_with_its_error_code() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let mut servers = JoinSet::new();
+    servers.spawn(async move {
+        let (stream, _) = listener.accept().await.unwrap();
+        let mut connection = h2::server::handshake(stream).await.unwrap();
+        while let Some(Ok((_, mut respond))) = connection.accept().await {
+            respond.send_reset(h2::Reason::INTERNAL_ERROR);
+        }
+    });
+    let checked = ask(address, "", AMPLE).await;
+    let reason =
+        "the server aborted the HTTP/2 request before a response was received (INTERNAL_ERROR)";
+    assert_eq!(down(&checked).1, reason);
+    assert!(checked.observation.unwrap().hint.contains("logs"));
 }

@@ -22,10 +22,8 @@ async fn redirects_are_followed_and_shown_without_query_values() {
         other => panic!("{other}"),
     });
     let checked = check(&format!("http://{address}/"), HttpDraft::default()).await;
-    assert_eq!(
-        down(&checked),
-        (ReasonCode::HttpStatus, "503 Service Unavailable")
-    );
+    let reason = format!("503 Service Unavailable (redirected to http://{address}/b, hop 2)");
+    assert_eq!(down(&checked), (ReasonCode::HttpStatus, reason.as_str()));
     let seen = checked.observation.unwrap();
     assert_eq!(
         seen.redirects,

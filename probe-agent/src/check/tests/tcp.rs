@@ -223,3 +223,12 @@ async fn a_port_without_tls_is_no_certificate() {
         assert_eq!(down(&checked).0, code, "{checked:?}");
     }
 }
+
+#[tokio::test]
+async fn a_tls_alert_on_a_plain_connection_suggests_tls() {
+    let address = serve(|mut stream| {
+        stream.write_all(&[0x15, 3, 3, 0, 2, 2, 70]).unwrap();
+    });
+    let checked = ask(expecting(address, "", "+PONG"), AMPLE).await;
+    assert!(checked.observation.unwrap().hint.contains("--over-tls"));
+}

@@ -188,6 +188,8 @@ fn earliest_certificate(rows: &[v1::CheckRow]) -> Option<String> {
 fn reason(reason: Option<&v1::Reason>, seen: Option<&v1::Observation>) -> String {
     let text = format::reason_text(reason);
     match seen.and_then(|seen| seen.redirects.last()) {
+        // Current agents include the redirect in the reason.
+        Some(_) if text.contains("(redirected to ") => text,
         Some(hop) if !text.is_empty() => format!("{text} (redirected to {hop})"),
         _ => text,
     }

@@ -1,0 +1,54 @@
+//! Recognizes the protocol of a server by its first bytes, and quotes them in a reason.
+
+use vigilmon_common::monitor::Escaped;
+use vigilmon_common::plural::counted;
+use vigilmon_common::redact::SentSecrets;
+
+/// The length of an HTTP/2 frame header, which is the longest signature.
+const SIGNATURE_LENGTH: usize = 9;
+/// Maximum length of a quotation, in characters before escaping.
+const QUOTED_MAX: usize = 40;
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Protocol {
+    Http1,
+    Http2,
+    Tls,
+    Unknown,
+}
+
+impl Protocol {
+    pub(super) fn of(received: &[u8]) -> Self {
+        match received {
+            [b'H', b'T', b'T', b'P', b'/', ..] => Self::Http1,
+            // A SETTINGS or GOAWAY frame on stream 0.
+            [0, _, _, 4 | 7, _, 0, 0, 0, 0, ..] => Self::Http2,
+            // An alert or handshake record.
+            [0x15 | 0x16, 3, ..] => Self::Tls,
+            _ => Self::Unknown,
+        }
+    }
+
+    /// Whether more bytes are unnecessary to recognize a binary protocol.
+    pub(super) fn is_decided(received: &[u8]) -> bool {
+        received.len() >= SIGNATURE_LENGTH || !matches!(received, [] | [0, ..] | [0x15 | 0x16])
+    }
+}
+
+/// The start of the first line, masked and escaped. A line without a line feed is incomplete, so
+/// its end is omitted if it could be the start of a secret.
+pub(super) fn quote(received: &[u8], secrets: &SentSecrets) -> String {
+    let text = String::from_utf8_lossy(received);
+    let masked = match text.split_once('\n') {
+        Some((line, _)) => secrets.excerpt(line.trim_end(), false),
+        None => secrets.excerpt(&text, true),
+    };
+    if masked.is_empty() && !text.trim().is_empty() {
+        return counted(received.len(), "byte");
+    }
+    let mut start: String = masked.chars().take(QUOTED_MAX).collect();
+    if start.len() < masked.len() {
+        start.push('…');
+    }
+    format!("`{}`", Escaped::of(start.as_bytes()))
+}
