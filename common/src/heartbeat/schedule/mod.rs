@@ -68,7 +68,8 @@ impl Schedule {
 pub struct Cron {
     expression: Box<str>,
     time_zone: Box<str>,
-    fields: Fields,
+    /// Boxed, so that a heartbeat with a period does not pay for their size.
+    fields: Box<Fields>,
     zone: TimeZone,
 }
 
@@ -124,7 +125,7 @@ impl Cron {
         Ok(Self {
             expression: expression.into(),
             time_zone: zone.iana_name().unwrap_or(time_zone).into(),
-            fields,
+            fields: Box::new(fields),
             zone,
         })
     }
