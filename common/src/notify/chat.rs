@@ -12,13 +12,22 @@
 
 use url::Url;
 
-use super::message::Message;
+use super::message::{Fact, LABELS, Message};
 
 /// Longest link that is passed on, in UTF-16 units.
 const LINK_MAX: usize = 1000;
-/// Longest title and fact in plain text: a page of either helps nobody.
+/// Longest title in plain text.
 const TITLE_MAX: usize = 250;
+/// Longest value of a fact, and longest list of labels. Discord accepts 1,024.
 const FACT_MAX: usize = 1000;
+/// Length limits for the reason and for the other facts, tried in order until all facts fit.
+const FACT_LIMITS: [(usize, usize); 5] = [
+    (FACT_MAX, FACT_MAX),
+    (FACT_MAX, 300),
+    (FACT_MAX, 60),
+    (300, 60),
+    (60, 60),
+];
 
 /// What breaks a mention: a zero-width space.
 pub(super) const BREAK: char = '\u{200b}';
@@ -80,22 +89,72 @@ pub(super) fn plain_title(message: &Message) -> String {
     )
 }
 
-/// The facts as lines of plain text that take at most `room` bytes in JSON, line ends included.
-pub(super) fn plain_facts(message: &Message, mut room: usize) -> Vec<String> {
+/// The facts and labels as lines of plain text that take at most `room` bytes in JSON, line ends
+/// included.
+pub(super) fn plain_facts(message: &Message, room: usize) -> Vec<String> {
     // Its two quotes count for the line end.
-    let bytes = |line: &str| serde_json::Value::from(line).to_string().len();
-    let mut lines = Vec::new();
-    for fact in &message.facts {
-        let line = |max| format!("{}: {}", fact.label, fit_plain(&fact.value, max));
-        // A unit has up to three bytes: the shorter form leaves half of the room to later facts.
-        let mut forms = [FACT_MAX, FACT_MAX.min(room / 6)].into_iter().map(line);
-        let Some(line) = forms.find(|line| bytes(line) <= room) else {
-            break;
+    let bytes = |fact: &Fact| serde_json::Value::from(fact.to_string()).to_string().len();
+    let facts = fit_facts(message, room, fit_plain, bytes);
+    facts.iter().map(Fact::to_string).collect()
+}
+
+/// The facts and labels, escaped by `fit`, with a total `cost` of at most `room`.
+///
+/// Long facts are shortened so that they do not displace later ones, and the reason is shortened
+/// last. Labels get the remaining space.
+pub(super) fn fit_facts(
+    message: &Message,
+    room: usize,
+    fit: impl Fn(&str, usize) -> String,
+    cost: impl Fn(&Fact) -> usize,
+) -> Vec<Fact> {
+    let total = |facts: &[Fact]| facts.iter().map(&cost).sum::<usize>();
+    let labels = |shown: &[&str]| Fact {
+        label: LABELS,
+        value: fit(&label_list(shown, message.labels.len()), usize::MAX),
+    };
+    let has_labels = !message.labels.is_empty();
+    let reserved = if has_labels { cost(&labels(&[])) } else { 0 };
+    let room_for_facts = room.saturating_sub(reserved);
+    let mut facts = Vec::new();
+    for (reason_max, other_max) in FACT_LIMITS {
+        let shorten = |Fact { label, value }: &Fact| Fact {
+            label,
+            value: fit(value, if *label == "Reason" { reason_max } else { other_max }),
         };
-        room -= bytes(&line);
-        lines.push(line);
+        facts = message.facts.iter().map(shorten).collect();
+        if total(&facts) <= room_for_facts {
+            break;
+        }
     }
-    lines
+    // No event has this many facts, but a payload over the limit would not be delivered at all.
+    while total(&facts) > room_for_facts {
+        facts.pop();
+    }
+    let left = room - total(&facts);
+    if has_labels && reserved <= left {
+        let fits = |fact: Fact| size(&fact.value) <= FACT_MAX && cost(&fact) <= left;
+        let mut shown: Vec<&str> = message.labels.iter().map(String::as_str).collect();
+        if !fits(labels(&shown)) {
+            for label in std::mem::take(&mut shown) {
+                shown.push(label);
+                if !fits(labels(&shown)) {
+                    shown.pop();
+                }
+            }
+        }
+        facts.push(labels(&shown));
+    }
+    facts
+}
+
+/// `env=prod, team=core and 3 more`.
+fn label_list(shown: &[&str], total: usize) -> String {
+    match total - shown.len() {
+        0 => shown.join(", "),
+        omitted if shown.is_empty() => format!("{omitted} not listed"),
+        omitted => format!("{} and {omitted} more", shown.join(", ")),
+    }
 }
 
 /// Whether a service may read a mention, or a link behind a text of its own, from here on: `@all`,

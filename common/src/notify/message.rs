@@ -7,6 +7,7 @@
 //! What this module does not do: it knows neither mail nor chat; a channel adds colour and layout.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 use url::Url;
@@ -26,6 +27,9 @@ use warning::of_warning;
 
 pub use super::marker::Marker;
 
+/// The name under which the labels are shown.
+pub(super) const LABELS: &str = "Labels";
+
 /// A message to people.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Message {
@@ -35,6 +39,9 @@ pub struct Message {
     pub title: String,
     /// The others, in order.
     pub facts: Vec<Fact>,
+    /// The labels of the monitor or heartbeat, as `key=value`. They are not a fact, because they
+    /// only get the space that the facts and links leave.
+    pub labels: Vec<String>,
     /// Where more is to be read.
     pub link: Option<String>,
     /// What the link leads to: `incident`, `monitor`.
@@ -52,6 +59,12 @@ pub struct Fact {
     pub label: &'static str,
     /// What it says.
     pub value: String,
+}
+
+impl fmt::Display for Fact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.label, self.value)
+    }
 }
 
 impl Message {
@@ -98,18 +111,30 @@ impl Message {
         let warning = || data.warning.as_ref().map(|warning| &warning.url);
         message.link = incident.or_else(warning).cloned();
         message.severity = data.severity();
+        let labels = data.monitor.iter().flat_map(|monitor| &monitor.labels);
+        message.labels = labels.map(|(key, value)| format!("{key}={value}")).collect();
         if data.warning.is_some() {
             message.link_to = "monitor";
         }
         message
     }
 
+    /// The facts followed by all labels, for channels that have room for everything.
+    #[must_use]
+    pub fn facts_and_labels(&self) -> Vec<Fact> {
+        let labels = (!self.labels.is_empty()).then(|| Fact {
+            label: LABELS,
+            value: self.labels.join(", "),
+        });
+        self.facts.iter().cloned().chain(labels).collect()
+    }
+
     /// The message as plain text: the title, a line per fact, the link.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = format!("{}\n\n", self.title);
-        for fact in &self.facts {
-            text.push_str(&format!("{}: {}\n", fact.label, fact.value));
+        for fact in self.facts_and_labels() {
+            text.push_str(&format!("{fact}\n"));
         }
         if let Some(link) = &self.link {
             text.push_str(&format!("\n{link}\n"));
@@ -125,6 +150,7 @@ impl Message {
             marker,
             title,
             facts: Vec::new(),
+            labels: Vec::new(),
             link: None,
             link_to: "incident",
             severity: None,

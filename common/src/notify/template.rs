@@ -75,10 +75,8 @@ pub fn render(
     body: &Body,
     message: &Message,
 ) -> Result<Option<String>, TemplateError> {
-    let facts = message
-        .facts
-        .iter()
-        .map(|it| format!("{}: {}", it.label, it.value));
+    let facts = message.facts_and_labels();
+    let facts = facts.iter().map(ToString::to_string);
     let mut values = json!(body);
     values["title"] = json!(message.title);
     values["text"] = json!(facts.collect::<Vec<_>>().join("\n"));

@@ -142,10 +142,11 @@ impl Mailer {
         for address in to {
             mail = mail.to(Mailbox::new(None, address.clone()));
         }
+        let facts = message.facts_and_labels();
         let page = MailPage {
             title: &message.title,
             color: message.marker.hex(),
-            facts: &message.facts,
+            facts: &facts,
             link: message.link.as_deref(),
             link_to: message.link_to,
             ack_link: message.ack_link.as_deref(),

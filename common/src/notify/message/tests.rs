@@ -34,6 +34,7 @@ DOWN: api.example.com/health (api)
 Reason: 503 Service Unavailable
 Failing: EU-West, US-East — 2 of 3
 Started: 2026-03-01 10:02:03 UTC
+Labels: team=core
 
 https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 "
@@ -54,6 +55,7 @@ UP: api.example.com/health (api)
 Down for: 4m 12s
 Passing: AP-Southeast, EU-West, US-East — 3 of 3
 Started: 2026-03-01 10:02:03 UTC
+Labels: team=core
 
 https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 "

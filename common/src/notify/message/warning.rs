@@ -87,6 +87,7 @@ SLOW: api.example.com/health (api)
 
 Reason: took 1.20 s, exceeding 800ms
 Since: 2026-03-01 10:02:03 UTC
+Labels: team=core
 
 https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
 "
@@ -101,7 +102,7 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
         let fast = over(ReasonCode::Latency, "response times are back to normal");
         assert!(
             fast.starts_with(
-                "NO LONGER SLOW: api.example.com/health (api)\n\nSlow for: 12m 11s\n\n"
+                "NO LONGER SLOW: api.example.com/health (api)\n\nSlow for: 12m 11s\nLabels: team=core\n\n"
             )
         );
         let paused = over(ReasonCode::MonitorPaused, "the monitor was paused");

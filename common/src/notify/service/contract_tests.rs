@@ -9,6 +9,7 @@ use super::*;
 use crate::incident::{Scope, TransitionKind};
 use crate::notify::chat;
 use crate::notify::delivery::{Failure, FailureKind};
+use crate::notify::message::Fact;
 use crate::notify::testkit::{START, hostile, incident, step};
 
 fn settings() -> Settings {
@@ -237,5 +238,70 @@ fn settings_that_cannot_work_are_refused() {
         let first = &refused.as_slice()[0];
         assert_eq!(first.field, format!("{service}.{name}"));
         assert!(first.message.contains(said), "{first:?}");
+    }
+}
+
+fn labeled(labels: impl IntoIterator<Item = (String, String)>) -> (Message, Body) {
+    let mut incident = incident(Scope::Global);
+    step(&mut incident, TransitionKind::Opened);
+    let mut body = Body::of_transition(&incident, "https://example.org").unwrap();
+    body.data.monitor.as_mut().unwrap().labels = labels.into_iter().collect();
+    (Message::render(&body, &BTreeMap::new(), None), body)
+}
+
+#[test]
+fn every_service_shows_the_labels_without_mentions() {
+    let labels = [("env", "prod"), ("owner", "@everyone")];
+    let (message, body) = labeled(labels.map(|(key, value)| (key.into(), value.into())));
+    for service in SERVICES {
+        let sent = requests(service.name, &message, body.clone()).remove(0).body;
+        assert!(sent.contains("env=prod, owner=@\u{200b}everyone"), "{sent}");
+    }
+    let (message, body) = labeled([]);
+    for service in SERVICES {
+        let sent = requests(service.name, &message, body.clone()).remove(0).body;
+        assert!(!sent.contains("Labels"), "{sent}");
+    }
+}
+
+#[test]
+fn labels_that_do_not_fit_are_counted() {
+    let long = (0..31).map(|n| (format!("key{n:02}"), "界".repeat(200)));
+    let (message, body) = labeled(long.chain([("zone".into(), "a".into())]));
+    for service in SERVICES {
+        let sent = requests(service.name, &message, body.clone()).remove(0).body;
+        let expected = match service.name {
+            "pagerduty" => "界, zone=a\"",
+            _ => "界, zone=a and 27 more",
+        };
+        assert!(sent.contains(expected) && !sent.contains('…'), "{sent}");
+    }
+}
+
+#[test]
+fn long_details_and_labels_displace_neither_the_reason_nor_the_links() {
+    let labels = (0..32).map(|n| (format!("key{n}"), "v".repeat(200)));
+    let (mut message, body) = labeled(labels);
+    let reason = format!("exit code 2: {} no space left", "журнал ".repeat(40));
+    let fact = |label, value| Fact { label, value };
+    message.facts = vec![
+        fact("By", "界".repeat(2000)),
+        fact("Note", "界".repeat(2000)),
+        fact("Reason", reason.clone()),
+        fact("Failing", "界".repeat(2000)),
+        fact("Started", "at noon".to_owned()),
+    ];
+    message.ack_link = Some("https://example.org/ack/token".to_owned());
+    for service in SERVICES {
+        let request = requests(service.name, &message, body.clone()).remove(0);
+        // Slack-compatible services read only `text`.
+        let sent = match service.name {
+            "slack" => text(&request, "/text"),
+            _ => request.body,
+        };
+        for part in [reason.as_str(), "at noon", "Labels", "https://example.org/incidents/"] {
+            assert!(sent.contains(part), "{service:?} lacks {part}: {sent}");
+        }
+        assert_eq!(sent.contains("/ack/token"), service.name != "pagerduty");
     }
 }

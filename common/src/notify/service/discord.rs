@@ -13,7 +13,7 @@ use url::Url;
 use super::{Place, Reply, Request, Service, Setting, Site, URL, said};
 use crate::notify::chat;
 use crate::notify::delivery::{Answer, FailureKind};
-use crate::notify::message::Message;
+use crate::notify::message::{Fact, Message};
 
 mod endpoint;
 
@@ -50,14 +50,8 @@ const INVITES: &str = "discord.gg";
 const TITLE_MAX: usize = 256;
 /// Most fields.
 const FIELDS_MAX: usize = 25;
-/// Longest name of a field.
-const NAME_MAX: usize = 256;
-/// Longest value of a field.
-const VALUE_MAX: usize = 1024;
 /// Longest title, names and values together.
 const TOTAL_MAX: usize = 6000;
-/// A fact that would be cut below this is left out.
-const VALUE_MIN: usize = 16;
 /// The name of the last field.
 const LINK: &str = "Link";
 
@@ -114,22 +108,16 @@ pub fn payload(message: &Message) -> String {
         link(LINK, &message.link),
     ];
     let reserved: usize = links.iter().flatten().map(Field::size).sum();
-    let mut left = TOTAL_MAX - chat::size(&title) - reserved;
-    let mut fields = Vec::new();
-    for fact in &message.facts {
-        let name = fit(fact.label, NAME_MAX);
-        let room = left.saturating_sub(chat::size(&name));
-        if room < VALUE_MIN || fields.len() + links.len() == FIELDS_MAX {
-            break;
-        }
-        let value = match fit(&fact.value, room.min(VALUE_MAX)) {
-            value if value.is_empty() => "–".to_owned(),
-            value => value,
-        };
-        let field = field(&name, &value);
-        left -= field.size();
-        fields.push(field);
-    }
+    let room = TOTAL_MAX - chat::size(&title) - reserved;
+    // Discord rejects an empty value.
+    let value = |text: &str, max| match fit(text, max) {
+        value if value.is_empty() => "–".to_owned(),
+        value => value,
+    };
+    let to_field = |fact: &Fact| field(fact.label, &fact.value);
+    let facts = chat::fit_facts(message, room, value, |fact| to_field(fact).size());
+    let facts = facts.iter().take(FIELDS_MAX - links.len());
+    let mut fields: Vec<Field> = facts.map(to_field).collect();
     fields.extend(links.into_iter().flatten());
     let fields: Vec<Value> = fields.iter().map(Field::to_json).collect();
     json!({

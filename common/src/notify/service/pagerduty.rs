@@ -9,6 +9,7 @@ use super::{
 };
 use crate::monitor::Severity;
 use crate::notify::chat;
+use crate::notify::message::LABELS;
 use crate::notify::reminders;
 
 /// PagerDuty.
@@ -101,10 +102,14 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
 
 fn payload(message: &Message, body: &Body) -> Value {
     let fit = |text| json!(chat::fit(text, TEXT_MAX, |_, _| None));
+    // An event may have 512 KB, which is enough for all labels.
+    let labels = chat::fit(&message.labels.join(", "), usize::MAX, |_, _| None);
+    let labels = (!labels.is_empty()).then(|| (LABELS.to_owned(), json!(labels)));
     let facts = message
         .facts
         .iter()
-        .map(|fact| (fact.label.to_owned(), fit(&fact.value)));
+        .map(|fact| (fact.label.to_owned(), fit(&fact.value)))
+        .chain(labels);
     json!({
         "summary": fit(&message.title),
         "source": body.data.monitor.as_ref().map_or("Vigilmon", |it| &it.name),

@@ -53,10 +53,8 @@ const HOOKS: &str = "hooks.slack.com";
 const HEADER_MAX: usize = 150;
 /// Longest text of a block, and of the text beside the blocks.
 const TEXT_MAX: usize = 3000;
-/// Longest value of a fact: a page of it helps nobody.
-const VALUE_MAX: usize = 1000;
 /// Most blocks of facts; with heading and link far below Slack's 50.
-const SECTIONS_MAX: usize = 10;
+const SECTIONS_MAX: usize = 40;
 
 fn request(url: &str, message: &Message) -> Request {
     if Endpoint::is_discords(url) {
@@ -141,13 +139,13 @@ enum Section {
 /// The facts, a line each, as few blocks as hold them.
 fn sections(message: &Message) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
-    for fact in &message.facts {
-        let value = fit(&fact.value, VALUE_MAX);
-        if is_formatted(&value) {
-            sections.push(Section::Plain(format!("{}: {value}", fact.label)));
+    // Blocks have no total size limit.
+    for fact in chat::fit_facts(message, usize::MAX, fit, |_| 0) {
+        if is_formatted(&fact.value) {
+            sections.push(Section::Plain(fact.to_string()));
             continue;
         }
-        let line = format!("*{}:* {value}", fact.label);
+        let line = format!("*{}:* {}", fact.label, fact.value);
         match sections.last_mut() {
             Some(Section::Mrkdwn(last)) if chat::size(last) + 1 + chat::size(&line) <= TEXT_MAX => {
                 last.push('\n');
@@ -196,22 +194,19 @@ fn section(section: &Section) -> Value {
 /// stands as it is, for a service that knows nothing of Slack's brackets.
 fn text(message: &Message, title: &str, link: Option<&str>, ack_link: Option<&str>) -> String {
     let mut lines = vec![fit_unlinked(title, HEADER_MAX)];
-    let facts = message.facts.iter();
-    let line = |fact: &Fact| format!("{}: {}", fact.label, fit_unlinked(&fact.value, VALUE_MAX));
-    lines.extend(facts.map(line));
-    lines.extend(link.map(str::to_owned));
-    lines.extend(ack_link.map(|link| format!("Acknowledge: {link}")));
-    let mut text = String::new();
-    for line in lines {
-        if chat::size(&text) + 1 + chat::size(&line) > TEXT_MAX {
-            break;
+    let mut room = TEXT_MAX - chat::size(&lines[0]);
+    let ack_link = ack_link.map(|link| format!("Acknowledge: {link}"));
+    let mut links = Vec::new();
+    for line in link.map(str::to_owned).into_iter().chain(ack_link) {
+        if let Some(left) = room.checked_sub(1 + chat::size(&line)) {
+            room = left;
+            links.push(line);
         }
-        if !text.is_empty() {
-            text.push('\n');
-        }
-        text.push_str(&line);
     }
-    text
+    let cost = |fact: &Fact| 1 + chat::size(&fact.to_string());
+    let facts = chat::fit_facts(message, room, fit_unlinked, cost);
+    lines.extend(facts.iter().map(Fact::to_string).chain(links));
+    lines.join("\n")
 }
 
 fn fit(text: &str, max: usize) -> String {

@@ -31,6 +31,7 @@ fn up_is_a_green_embed_with_a_field_for_each_fact() {
                 field("Down for", "4m 12s"),
                 field("Passing", "AP-Southeast, EU-West, US-East — 3 of 3"),
                 field("Started", "2026-03-01 10:02:03 UTC"),
+                field("Labels", "team=core"),
                 field("Link", url),
             ],
         }],

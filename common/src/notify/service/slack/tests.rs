@@ -25,7 +25,7 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
     let expected = json!({
         "text": format!(
             "{title}\nReason: 503 Service Unavailable\nFailing: EU-West, US-East — 2 of 3\n\
-             Started: 2026-03-01 10:02:03 UTC\n{url}"
+             Started: 2026-03-01 10:02:03 UTC\nLabels: team=core\n{url}"
         ),
         "blocks": [
             { "type": "header", "text": { "type": "plain_text", "text": title, "emoji": false } },
@@ -39,7 +39,8 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
                     "verbatim": true,
                     "text": "*Reason:* 503 Service Unavailable\n\
                              *Failing:* EU-West, US-East — 2 of 3\n\
-                             *Started:* 2026-03-01 10:02:03 UTC",
+                             *Started:* 2026-03-01 10:02:03 UTC\n\
+                             *Labels:* team=core",
                 } },
                 { "type": "section", "text": {
                     "type": "mrkdwn",
