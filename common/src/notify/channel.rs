@@ -11,6 +11,7 @@ use crate::notify::SERVICES;
 use crate::notify::body::Body;
 use crate::notify::delivery::RateLimit;
 use crate::notify::service::Service;
+use crate::notify::zone::Zone;
 use crate::plural::counted;
 use crate::problem::Problems;
 use crate::time::Time;
@@ -29,12 +30,32 @@ pub struct Channel {
     pub kind: ChannelKind,
     /// Gets a copy of what this one cannot deliver; one hop.
     pub fallback: Option<ChannelId>,
+    /// The time zone in which its notifications show times.
+    pub time_zone: Zone,
     /// Switched off, and why: a receiver that answered 410.
     pub disabled: Option<String>,
     /// When it was first saved.
     pub created_at: Time,
     /// Grows with every save: the etag.
     pub version: u64,
+}
+
+/// The optional settings that all channel types have. In an update, `None` keeps the stored value.
+#[derive(Clone, Debug, Default)]
+pub struct ChannelOptions {
+    /// The name or ID of the fallback channel. In an update, an empty string removes it.
+    pub fallback: Option<String>,
+    /// The time zone of notifications.
+    pub time_zone: Option<Zone>,
+}
+
+impl From<Option<String>> for ChannelOptions {
+    fn from(fallback: Option<String>) -> Self {
+        Self {
+            fallback,
+            time_zone: None,
+        }
+    }
 }
 
 impl Channel {
@@ -301,6 +322,7 @@ mod tests {
             name: Name::parse(&format!("channel-{n}")).unwrap(),
             kind: ChannelKind::Inbox,
             fallback: fallback.map(id),
+            time_zone: Zone::default(),
             disabled: None,
             created_at: Time::EPOCH,
             version: 1,

@@ -16,6 +16,8 @@ use crate::duration;
 use crate::monitor::Severity;
 use crate::name::Region;
 use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, TransitionPart};
+use crate::notify::zone::Zone;
+use crate::outcome::ReasonCode;
 use crate::time::Time;
 
 mod digest;
@@ -72,17 +74,24 @@ impl Message {
     /// the channel that could not deliver it, when this is a fallback's copy.
     #[must_use]
     pub fn render(body: &Body, names: &BTreeMap<Region, String>, copy_of: Option<&str>) -> Self {
+        Self::render_in(&Zone::default(), body, names, copy_of)
+    }
+
+    /// As [`Self::render`], with times shown in `zone`.
+    #[must_use]
+    pub fn render_in(zone: &Zone, body: &Body, names: &BTreeMap<Region, String>, copy_of: Option<&str>) -> Self {
+        let body = &with_local_texts(body, zone);
         let data = &body.data;
         let mut message = match (&data.warning, &data.incident, &data.transition) {
-            (Some(warning), _, _) => of_warning(data, warning, body.timestamp),
+            (Some(warning), _, _) => of_warning(data, warning, body.timestamp, zone),
             (None, Some(incident), Some(transition)) => match (&data.system, &data.heartbeat) {
-                (Some(system), _) => of_system(system, incident, transition),
+                (Some(system), _) => of_system(system, incident, transition, zone),
                 (None, Some(heartbeat)) => {
-                    of_heartbeat(data, heartbeat, incident, transition, body.timestamp)
+                    of_heartbeat(data, heartbeat, incident, transition, body.timestamp, zone)
                 }
-                (None, None) => of_monitor(data, incident, transition, names),
+                (None, None) => of_monitor(data, incident, transition, names, zone),
             },
-            _ => of_test(body.timestamp),
+            _ => of_test(body.timestamp, zone),
         };
         if body.event == super::reminders::EVENT
             && let Some(incident) = &data.incident
@@ -167,14 +176,34 @@ impl Message {
     }
 }
 
-fn of_test(at: Time) -> Message {
+/// Converts the times in the texts that Vigilmon wrote. Text from a job, a target or a user is
+/// quoted unchanged.
+fn with_local_texts(body: &Body, zone: &Zone) -> Body {
+    let mut body = body.clone();
+    let convert = |text: &mut String| *text = zone.convert_text(text);
+    if let Some(system) = &mut body.data.system {
+        convert(&mut system.summary);
+        system.affected.iter_mut().for_each(convert);
+    }
+    if let Some(reason) = &mut body.data.reason
+        && reason.code == ReasonCode::HeartbeatMissed.as_str()
+    {
+        // The job's last failure may be quoted before the last semicolon.
+        let start = reason.text.rfind(';').unwrap_or(0);
+        let own = zone.convert_text(&reason.text[start..]);
+        reason.text.replace_range(start.., &own);
+    }
+    body
+}
+
+fn of_test(at: Time, zone: &Zone) -> Message {
     let title = "TEST: Vigilmon test notification".to_owned();
     let mut message = Message::new(Marker::Grey, title);
-    message.say("Sent", moment(at));
+    message.say("Sent", zone.format(at));
     message
 }
 
-fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &TransitionPart) -> Message {
+fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &TransitionPart, zone: &Zone) -> Message {
     let mut message = match incident.duration_seconds {
         None => Message::new(Marker::Red, format!("SYSTEM: {}", system.summary)),
         Some(lasted) => {
@@ -190,7 +219,7 @@ fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &Transiti
         }
     };
     message.say("Affects", system.affected.join(", "));
-    message.say("Started", moment(incident.started_at));
+    message.say("Started", zone.format(incident.started_at));
     message
 }
 
@@ -199,11 +228,12 @@ fn of_monitor(
     incident: &IncidentPart,
     transition: &TransitionPart,
     names: &BTreeMap<Region, String>,
+    zone: &Zone,
 ) -> Message {
     let target = shown_target(data);
     let regions = data.regions.clone().unwrap_or_default();
     if transition.kind == "resolved" {
-        return of_end(&target, incident, transition, &regions, names);
+        return of_end(&target, incident, transition, &regions, names, zone);
     }
     let is_regional = incident.scope == "regional";
     let (marker, word) = match transition.kind.as_str() {
@@ -227,7 +257,7 @@ fn of_monitor(
     message.say("Reason", reason(data));
     let failing = listed(&regions.failing, &regions, names);
     message.say("Failing", failing);
-    message.say("Started", moment(incident.started_at));
+    message.say("Started", zone.format(incident.started_at));
     message
 }
 
@@ -237,6 +267,7 @@ fn of_end(
     transition: &TransitionPart,
     regions: &RegionsPart,
     names: &BTreeMap<Region, String>,
+    zone: &Zone,
 ) -> Message {
     let how = match incident.resolution.as_deref() {
         Some("recovered") | None => None,
@@ -274,7 +305,7 @@ fn of_end(
     message.say("Closed", how.unwrap_or_default());
     message.say("By", transition.by.clone().unwrap_or_default());
     message.say("Passing", listed(&regions.passing, regions, names));
-    message.say("Started", moment(incident.started_at));
+    message.say("Started", zone.format(incident.started_at));
     message
 }
 
@@ -331,18 +362,6 @@ fn listed(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, String
         ids.len(),
         regions.assigned
     )
-}
-
-/// `2026-03-01 10:02:03 UTC`.
-fn moment(at: Time) -> String {
-    let text = at.to_rfc3339();
-    match text.split_once('T') {
-        Some((day, clock)) => {
-            let seconds = clock.split('.').next().unwrap_or(clock);
-            format!("{day} {seconds} UTC")
-        }
-        None => text,
-    }
 }
 
 /// The two largest units of a span: `4m 12s`, `2h 3m`, `12s`.

@@ -30,6 +30,7 @@ pub mod steps;
 pub mod template;
 pub mod unheard;
 pub mod warnings;
+pub mod zone;
 
 pub use service::{discord, slack};
 

@@ -16,7 +16,7 @@ use super::message::Message;
 use crate::id::ChannelId;
 use crate::problem::Problems;
 
-mod samples;
+pub(super) mod samples;
 
 /// Longest template and longest body, in bytes.
 const SOURCE_MAX: usize = 16 * 1024;

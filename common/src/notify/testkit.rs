@@ -32,6 +32,7 @@ pub(super) fn channel(n: u8) -> Channel {
         name: Name::parse(&format!("channel-{n}")).unwrap(),
         kind: ChannelKind::Inbox,
         fallback: None,
+        time_zone: Default::default(),
         disabled: None,
         created_at: Time::EPOCH,
         version: 1,

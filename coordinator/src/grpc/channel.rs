@@ -5,7 +5,8 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
+use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::channel_to_wire;
 use vigilmon_proto::v1;
@@ -61,15 +62,16 @@ impl ChannelService for Api {
         let given = request.channel.ok_or_else(|| error::absent("channel"))?;
         let mut problems = Problems::none();
         let name = name(&given.name, &mut problems);
+        let time_zone = Some(Zone::parse(&given.time_zone, &mut problems));
         let sealed = self.channels.seal_waiting(given.kind, None, &mut problems);
         let sealed = sealed.await.map_err(error::status)?;
-        let (Some(name), Some((kind, made_secret))) = (name, sealed) else {
+        let (Some(name), Some((kind, made_secret)), true) = (name, sealed, problems.is_empty()) else {
             return Err(error::invalid(&problems));
         };
         let fallback = Some(given.fallback).filter(|fallback| !fallback.is_empty());
         let made = self
             .engine
-            .create_channel(caller.actor(), name, kind, fallback)
+            .create_channel(caller.actor(), name, kind, ChannelOptions { fallback, time_zone })
             .await;
         let channel = made.map_err(error::status)?;
         Ok(Response::new(show_once(
@@ -94,6 +96,7 @@ impl ChannelService for Api {
             .name
             .then(|| name(&given.name, &mut problems))
             .flatten();
+        let time_zone = wanted.time_zone.then(|| Zone::parse(&given.time_zone, &mut problems));
         let sealed = if wanted.kind {
             let checker = &self.channels;
             let sealed = checker.seal_waiting(given.kind, Some(stored.kind.clone()), &mut problems);
@@ -106,10 +109,11 @@ impl ChannelService for Api {
             .map_err(|problems| error::invalid(&problems))?;
         let (kind, made) = sealed.unzip();
         let fallback = wanted.fallback.then_some(given.fallback);
+        let options = ChannelOptions { fallback, time_zone };
         let (id, etag) = (stored.id.to_string(), etag(&given.etag));
         let saved = self
             .engine
-            .update_channel(caller.actor(), &id, new_name, kind, fallback, etag)
+            .update_channel(caller.actor(), &id, new_name, kind, options, etag)
             .await;
         let channel = saved.map_err(error::status)?;
         // The response has no field for warnings.
@@ -210,6 +214,7 @@ struct Wanted {
     name: bool,
     kind: bool,
     fallback: bool,
+    time_zone: bool,
 }
 
 impl Wanted {
@@ -218,21 +223,24 @@ impl Wanted {
             name: false,
             kind: false,
             fallback: false,
+            time_zone: false,
         };
         if paths.is_empty() {
             wanted.name = !given.name.is_empty();
             wanted.kind = given.kind.is_some();
             wanted.fallback = !given.fallback.is_empty();
+            wanted.time_zone = !given.time_zone.is_empty();
         }
         for path in paths {
             match path.as_str() {
                 "name" => wanted.name = true,
                 "fallback" => wanted.fallback = true,
+                "time_zone" => wanted.time_zone = true,
                 "service" => wanted.kind = true,
                 kind if ChannelKind::choices().contains(&kind) => wanted.kind = true,
                 _ => {
                     let remedy = format!(
-                        "use name, {} or fallback",
+                        "use name, time_zone, {} or fallback",
                         ChannelKind::choices().join(", ")
                     );
                     return Err(error::invalid_field(

@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status, async_trait};
 use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::monitor::MovedSecrets;
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
@@ -343,6 +344,7 @@ impl Reading<'_> {
         let mut below = Problems::none();
         let checker = &self.api.channels;
         let sealed = checker.seal(given.kind.as_ref(), stored, &mut below);
+        let time_zone = Zone::parse(&given.time_zone, &mut below);
         self.problems.extend_below(at, below);
         let kind = sealed.map(|(kind, made)| {
             self.made.extend(made.map(|secret| v1::MadeSecret {
@@ -355,6 +357,7 @@ impl Reading<'_> {
             name: given.name,
             kind,
             fallback: given.fallback,
+            time_zone,
         }
     }
 }

@@ -107,7 +107,7 @@ impl Senders {
                 ..
             } => {
                 let (url, secret) = (self.unseal(url)?, self.unseal(secret)?);
-                let Some(body) = self.webhook_body(template.as_ref(), attempt)? else {
+                let Some(body) = self.webhook_body(channel, template.as_ref(), attempt)? else {
                     return Ok(Attempted::skipped(
                         "the template output is empty for this event".to_owned(),
                     ));
@@ -126,14 +126,14 @@ impl Senders {
                     opened.set(name, &self.open(value)?);
                 }
                 let outgoing = Outgoing {
-                    message: self.message(attempt)?,
+                    message: self.message(channel, attempt)?,
                     body: (attempt.rows.len() == 1).then(|| body(row)).transpose()?,
                     key: row.key.clone(),
                 };
                 poster.send(service, &opened, &outgoing, now).await
             }
             ChannelKind::Email { to } => match &self.mailer {
-                Some(mailer) => mailer.send(to, attempt.rows, &self.message(attempt)?).await,
+                Some(mailer) => mailer.send(to, attempt.rows, &self.message(channel, attempt)?).await,
                 None => {
                     let text = "no SMTP server is configured; set VIGILMON_SMTP_URL and restart \
                         the coordinator";
@@ -144,7 +144,7 @@ impl Senders {
                 // The inbox is shown without a sign-in.
                 let message = Message {
                     ack_link: None,
-                    ..self.message(attempt)?
+                    ..self.message(channel, attempt)?
                 };
                 self.inbox.take(InboxMessage {
                     key: row.key.clone(),
@@ -161,6 +161,7 @@ impl Senders {
     /// A template that fails counts as a refusal: the fallback hears at once, and it can be mended.
     fn webhook_body(
         &self,
+        channel: &Channel,
         source: Option<&Sealed>,
         attempt: &Attempt<'_>,
     ) -> Result<Option<String>, Failure> {
@@ -169,7 +170,7 @@ impl Senders {
             return Ok(Some(row.body.clone()));
         };
         let rendered =
-            template::render(&self.unseal(source)?, &body(row)?, &self.message(attempt)?);
+            template::render(&self.unseal(source)?, &body(row)?, &self.message(channel, attempt)?);
         rendered.map_err(|error| {
             Failure::new(
                 FailureKind::Rejected,
@@ -178,16 +179,17 @@ impl Senders {
         })
     }
 
-    fn message(&self, attempt: &Attempt<'_>) -> Result<Message, Failure> {
+    fn message(&self, channel: &Channel, attempt: &Attempt<'_>) -> Result<Message, Failure> {
+        let zone = &channel.time_zone;
         let copy_of = attempt.copy_of.as_deref();
         let [row] = attempt.rows else {
             let bodies = readable_bodies(attempt.rows)?;
-            return Ok(Message::digest(&bodies, attempt.down_now, copy_of));
+            return Ok(Message::digest_in(zone, &bodies, attempt.down_now, copy_of));
         };
         let body = body(row)?;
         Ok(Message {
             ack_link: ack::link(&body, row.channel, |text| self.key.derive(text)),
-            ..Message::render(&body, &row.region_names, copy_of)
+            ..Message::render_in(zone, &body, &row.region_names, copy_of)
         })
     }
 

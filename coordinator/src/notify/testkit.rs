@@ -148,6 +148,7 @@ pub(super) fn channel(n: u8, kind: ChannelKind) -> Channel {
         name: Name::parse(&format!("channel-{n}")).unwrap(),
         kind,
         fallback: None,
+        time_zone: Default::default(),
         disabled: None,
         created_at: Time::EPOCH,
         version: 1,

@@ -30,6 +30,7 @@ pub fn channel_to_wire(
             .fallback
             .map(|id| name_of(id, channel_name))
             .unwrap_or_default(),
+        time_zone: channel.time_zone.name().unwrap_or_default().to_owned(),
         target: channel.kind.target(),
         disabled: channel.disabled.clone().unwrap_or_default(),
         create_time: Some(timestamp(channel.created_at)),

@@ -5,7 +5,7 @@ use vigilmon_common::notify::service::{Setting, discord, ntfy, pagerduty, slack,
 use crate::v1;
 use crate::v1::channel::Kind as ChannelKind;
 
-use super::ValueType::{Kind, Name, Names, RequestHeaders, Secret, SecretBody, Text};
+use super::ValueType::{Kind, Name, Names, RequestHeaders, Secret, SecretBody, Text, TimeZone};
 use super::{Case, Field, Key, OneOf, Table, key, name};
 
 macro_rules! kind {
@@ -56,6 +56,9 @@ pub static CHANNEL: Table<v1::Channel> = Table {
         key("fallback", Text(field!(v1::Channel, fallback)),
             "Channel that receives a copy of the notifications that this channel cannot deliver")
             .flag("--fallback <CHANNEL>"),
+        key("tz", TimeZone(field!(v1::Channel, time_zone)), "IANA time zone of the times in notifications, such as Europe/Berlin")
+            .default(|_| "UTC")
+            .flag("--tz <ZONE>"),
     ],
     one_of: Some(OneOf::kind(&["slack", "discord", "pagerduty", "telegram", "teams", "ntfy", "webhook", "email", "inbox"])),
 };

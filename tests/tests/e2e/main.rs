@@ -7,6 +7,7 @@ mod as_code;
 mod backups;
 mod bursts;
 mod certificate_chains;
+mod channel_settings;
 mod chat;
 mod client_certificates;
 mod cluster;

@@ -153,6 +153,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             name: Name::parse(name).unwrap(),
             kind: ChannelKind::Inbox,
             fallback: None,
+            time_zone: Default::default(),
             disabled: None,
             created_at: BEGIN,
             version: 1,

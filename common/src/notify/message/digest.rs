@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Body, Marker, Message};
+use super::{Body, Marker, Message, Zone, with_local_texts};
 use crate::notify::reminders;
 
 /// Room for one list of names. Services cut a fact at about 1000, and names would vanish uncounted.
@@ -75,7 +75,14 @@ impl Message {
     /// `copies_of` names the channels that could not deliver some of these.
     #[must_use]
     pub fn digest(bodies: &[Body], down_now: Option<usize>, copies_of: Option<&str>) -> Self {
-        let groups = grouped(bodies);
+        Self::digest_in(&Zone::default(), bodies, down_now, copies_of)
+    }
+
+    /// As [`Self::digest`], with times shown in `zone`.
+    #[must_use]
+    pub fn digest_in(zone: &Zone, bodies: &[Body], down_now: Option<usize>, copies_of: Option<&str>) -> Self {
+        let bodies: Vec<Body> = bodies.iter().map(|it| with_local_texts(it, zone)).collect();
+        let groups = grouped(&bodies);
         let count = |(group, bodies): (&Group, &Vec<&Body>)| {
             format!("{} {}", bodies.len(), group.look().0.to_lowercase())
         };

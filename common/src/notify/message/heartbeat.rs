@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Marker, Message, moment, reason, span};
+use super::{Marker, Message, Zone, reason, span};
 use crate::duration;
 use crate::heartbeat::NO_PING;
 use crate::notify::body::{Data, HeartbeatPart, IncidentPart, TransitionPart};
@@ -16,11 +16,12 @@ pub(super) fn of_heartbeat(
     incident: &IncidentPart,
     transition: &TransitionPart,
     at: Time,
+    zone: &Zone,
 ) -> Message {
     let name = data.monitor.as_ref().map_or("", |monitor| &monitor.name);
     let target = format!("{name} heartbeat");
     if transition.kind == "resolved" {
-        return of_end(&target, heartbeat, incident, transition, at);
+        return of_end(&target, heartbeat, incident, transition, at, zone);
     }
     let code = data
         .reason
@@ -42,8 +43,8 @@ pub(super) fn of_heartbeat(
         message.say("Reason", reason(data));
     }
     message.say("Expected", expected(heartbeat));
-    message.say("Last ping", last_ping(heartbeat, at));
-    message.say("Started", moment(incident.started_at));
+    message.say("Last ping", last_ping(heartbeat, at, zone));
+    message.say("Started", zone.format(incident.started_at));
     message
 }
 
@@ -53,6 +54,7 @@ fn of_end(
     incident: &IncidentPart,
     transition: &TransitionPart,
     at: Time,
+    zone: &Zone,
 ) -> Message {
     let how = match incident.resolution.as_deref() {
         Some("recovered") | None => None,
@@ -70,8 +72,8 @@ fn of_end(
     message.say("Down for", lasted.unwrap_or_default());
     message.say("Closed", how.unwrap_or_default());
     message.say("By", transition.by.clone().unwrap_or_default());
-    message.say("Last ping", last_ping(heartbeat, at));
-    message.say("Started", moment(incident.started_at));
+    message.say("Last ping", last_ping(heartbeat, at, zone));
+    message.say("Started", zone.format(incident.started_at));
     message
 }
 
@@ -90,11 +92,11 @@ fn expected(heartbeat: &HeartbeatPart) -> String {
 }
 
 /// `2026-03-01 10:02:03 UTC, 25h 4m ago`.
-fn last_ping(heartbeat: &HeartbeatPart, at: Time) -> String {
+fn last_ping(heartbeat: &HeartbeatPart, at: Time, zone: &Zone) -> String {
     match heartbeat.last_ping_at {
         None => "never".to_owned(),
-        Some(ping) if at.since(ping) < Duration::from_secs(1) => moment(ping),
-        Some(ping) => format!("{}, {} ago", moment(ping), span(at.since(ping))),
+        Some(ping) if at.since(ping) < Duration::from_secs(1) => zone.format(ping),
+        Some(ping) => format!("{}, {} ago", zone.format(ping), span(at.since(ping))),
     }
 }
 

@@ -1,7 +1,8 @@
 use super::*;
+use crate::heartbeat::Schedule;
 use crate::incident::TransitionKind::{Acknowledged, Narrowed, Opened, Resolved, Widened};
 use crate::incident::{Incident, Resolution, Scope, Subject, TransitionKind};
-use crate::notify::testkit::{START, incident, step, system_incident};
+use crate::notify::testkit::{START, heartbeat_incident, incident, step, system_incident};
 use crate::outcome::ReasonCode;
 
 fn render(incident: &mut Incident, kind: TransitionKind) -> Message {
@@ -179,4 +180,59 @@ fn spans_show_their_two_largest_units() {
     ] {
         assert_eq!(span(Duration::from_secs(seconds)), shown);
     }
+}
+
+fn tokyo() -> Zone {
+    Zone::from_stored(Some("Asia/Tokyo".to_owned()))
+}
+
+fn failed_heartbeat(code: ReasonCode, reason: &str) -> Body {
+    let incident = heartbeat_incident(code, reason, Schedule::Every(Duration::from_secs(60)));
+    Body::of_transition(&incident, "").unwrap()
+}
+
+#[test]
+fn every_event_shows_its_times_in_the_zone_of_the_channel() {
+    let reason = "runs have started, but none has finished since 2026-03-01 09:02 UTC";
+    let mut bodies = crate::notify::template::samples::all();
+    bodies.push(failed_heartbeat(ReasonCode::HeartbeatMissed, reason));
+    for body in bodies {
+        let utc = Message::render(&body, &BTreeMap::new(), None).to_text();
+        let local = Message::render_in(&tokyo(), &body, &BTreeMap::new(), None).to_text();
+        assert!(!local.contains("UTC"), "{local}");
+        assert_eq!(local.matches(" JST").count(), utc.matches(" UTC").count());
+    }
+}
+
+#[test]
+fn times_in_a_system_summary_are_converted_in_notifications_and_digests() {
+    let mut incident = system_incident(ReasonCode::OwnDowntime, "pings");
+    step(&mut incident, Opened);
+    let mut body = Body::of_transition(&incident, "").unwrap();
+    let system = body.data.system.as_mut().unwrap();
+    system.summary = "stopped at 2026-03-01 09:00:00 UTC".to_owned();
+    system.affected = vec!["api (failed at 2026-03-01 09:01:00 UTC)".to_owned()];
+    let single = Message::render_in(&tokyo(), &body, &BTreeMap::new(), None);
+    for message in [single, Message::digest_in(&tokyo(), &[body], None, None)] {
+        let text = message.to_text();
+        assert!(text.contains("18:00:00 JST") && !text.contains("UTC"), "{text}");
+    }
+}
+
+#[test]
+fn times_in_the_output_of_a_job_are_not_converted() {
+    let reason = "exit code 1: 2026-03-01 09:02:00 UTC disk full";
+    let body = failed_heartbeat(ReasonCode::HeartbeatFailed, reason);
+    let text = Message::render_in(&tokyo(), &body, &BTreeMap::new(), None).to_text();
+    assert!(text.contains(reason), "{text}");
+}
+
+#[test]
+fn a_failure_quoted_in_a_missed_ping_is_not_converted() {
+    let quoted = "last failure: exit code 1: locked; no ping since 2026-03-01 08:00 UTC";
+    let reason = format!("{quoted}; no ping since 2026-03-01 09:02 UTC");
+    let body = failed_heartbeat(ReasonCode::HeartbeatMissed, &reason);
+    let text = Message::render_in(&tokyo(), &body, &BTreeMap::new(), None).to_text();
+    let expected = format!("{quoted}; no ping since 2026-03-01 18:02 JST");
+    assert!(text.contains(&expected), "{text}");
 }

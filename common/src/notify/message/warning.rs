@@ -1,11 +1,11 @@
 //! What people are told before there is an outage.
 
-use super::{Marker, Message, moment, shown_target, span};
+use super::{Marker, Message, Zone, shown_target, span};
 use crate::certificate;
 use crate::notify::body::{Data, WarningPart};
 use crate::time::Time;
 
-pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time) -> Message {
+pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zone) -> Message {
     let target = shown_target(data);
     let reason = warning.reason.text.clone();
     if let Some(end) = warning.expires_at {
@@ -19,13 +19,13 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time) -> Messag
             message.say("Monitor", target);
         }
         let label = if end <= at { "Expired" } else { "Expires" };
-        message.say(label, moment(end));
+        message.say(label, zone.format(end));
         return message;
     }
     let Some(lasted) = warning.duration_seconds else {
         let mut message = Message::new(Marker::Yellow, format!("SLOW: {target}"));
         message.say("Reason", reason);
-        message.say("Since", moment(at));
+        message.say("Since", zone.format(at));
         return message;
     };
     let is_fast = warning.reason.code == "latency";

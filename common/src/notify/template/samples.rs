@@ -13,7 +13,7 @@ const ID: &str = "01930000-0000-7000-8000-000000000000";
 const AT: Time = Time::EPOCH;
 const SPAN: Seconds = Seconds(Duration::from_secs(60));
 
-pub(super) fn all() -> Vec<Body> {
+pub(in crate::notify) fn all() -> Vec<Body> {
     let mut all = Vec::new();
     let mut add = |event: &str, data| {
         all.push(Body {

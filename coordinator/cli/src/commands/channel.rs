@@ -250,6 +250,9 @@ fn lines(channel: &v1::Channel, reached: &str) -> Vec<String> {
     if !channel.fallback.is_empty() {
         lines.push(format::field("Fallback", &channel.fallback));
     }
+    if !channel.time_zone.is_empty() {
+        lines.push(format::field("Time zone", &channel.time_zone));
+    }
     let words = reached.split_whitespace().map(str::to_owned);
     lines.extend(format::filled("Routing", words, " "));
     lines
@@ -262,6 +265,7 @@ fn to_json(channel: &v1::Channel) -> Value {
         "kind": kind(channel),
         "target": channel.target,
         "fallback": format::text(&channel.fallback),
+        "time_zone": format::text(&channel.time_zone),
         "disabled": format::text(&channel.disabled),
         "created_at": format::time_json(channel.create_time.as_ref()),
         "etag": channel.etag,

@@ -19,6 +19,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unheard, Watched};
 use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 
 use super::directory::Directory;
@@ -201,6 +202,8 @@ pub struct WantedChannel {
     pub kind: Option<ChannelKind>,
     /// Its fallback, by name or id; empty: none.
     pub fallback: String,
+    /// The time zone of its notifications.
+    pub time_zone: Zone,
 }
 
 impl Directory {

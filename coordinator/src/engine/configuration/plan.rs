@@ -253,6 +253,7 @@ impl Planner<'_> {
                 // One that is wrong is never saved; it stands for its name.
                 kind: one.kind.clone().unwrap_or(ChannelKind::Inbox),
                 fallback: None,
+                time_zone: one.time_zone.clone(),
                 disabled: former.and_then(|f| f.disabled.clone()),
                 created_at: former.map_or(self.input.now, |f| f.created_at),
                 version: former.map_or(1, |f| f.version),

@@ -31,6 +31,7 @@ fn mail(name: &str, fallback: &str) -> WantedChannel {
             to: vec!["ops@example.com".to_owned()],
         }),
         fallback: fallback.to_owned(),
+        time_zone: Default::default(),
     }
 }
 

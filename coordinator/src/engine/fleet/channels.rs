@@ -6,7 +6,7 @@ use vigilmon_common::fleet::system::cause_key;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, check_fallback};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, check_fallback};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
@@ -49,18 +49,19 @@ impl Fleet {
         by: &Actor,
         name: Name,
         kind: ChannelKind,
-        fallback: Option<String>,
+        options: ChannelOptions,
     ) -> Result<Channel, Failure> {
         self.refuse_taken_channel(&name, None)?;
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
         let id = ChannelId::new(at, random);
-        let fallback = self.fallback(id, fallback.as_deref())?;
+        let fallback = self.fallback(id, options.fallback.as_deref())?;
         let channel = Channel {
             id,
             name,
             kind,
             fallback,
+            time_zone: options.time_zone.unwrap_or_default(),
             disabled: None,
             created_at: now,
             version: 1,
@@ -74,7 +75,7 @@ impl Fleet {
         reference: &str,
         name: Option<Name>,
         kind: Option<ChannelKind>,
-        fallback: Option<String>,
+        options: ChannelOptions,
         etag: Option<u64>,
     ) -> Result<Channel, Failure> {
         let mut channel = self.find_channel(reference)?;
@@ -87,7 +88,10 @@ impl Fleet {
         if let Some(kind) = kind {
             channel.kind = kind;
         }
-        if let Some(fallback) = fallback {
+        if let Some(time_zone) = options.time_zone {
+            channel.time_zone = time_zone;
+        }
+        if let Some(fallback) = options.fallback {
             let wanted = Some(fallback.as_str()).filter(|f| !f.is_empty());
             channel.fallback = self.fallback(channel.id, wanted)?;
         }

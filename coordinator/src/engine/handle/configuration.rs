@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vigilmon_common::heartbeat::PingToken;
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
@@ -33,10 +33,11 @@ impl Handle {
         by: Actor,
         name: Name,
         kind: ChannelKind,
-        fallback: Option<String>,
+        options: impl Into<ChannelOptions>,
     ) -> Result<Channel, CommandError> {
+        let options = options.into();
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_channel(&by, name, kind, fallback).await })
+            Box::pin(async move { fleet.create_channel(&by, name, kind, options).await })
         })
         .await
     }
@@ -51,14 +52,15 @@ impl Handle {
         reference: &str,
         name: Option<Name>,
         kind: Option<ChannelKind>,
-        fallback: Option<String>,
+        options: impl Into<ChannelOptions>,
         etag: Option<u64>,
     ) -> Result<Channel, CommandError> {
+        let options = options.into();
         let reference = reference.to_owned();
         self.fleet(move |fleet| {
             Box::pin(async move {
                 fleet
-                    .update_channel(&by, &reference, name, kind, fallback, etag)
+                    .update_channel(&by, &reference, name, kind, options, etag)
                     .await
             })
         })

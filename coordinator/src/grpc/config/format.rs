@@ -175,6 +175,7 @@ impl ChangeList {
             Field::new("target", wire.target),
             Field::new("settings", settings.join(", ")),
             Field::new("fallback", wire.fallback),
+            Field::new("tz", wire.time_zone),
         ]
     }
 

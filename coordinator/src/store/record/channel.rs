@@ -7,6 +7,7 @@ use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::name::composed_values;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step, StoredValue};
 use vigilmon_common::notify::service::{Service, URL};
+use vigilmon_common::notify::zone::Zone;
 
 use super::pb::channel::{Email, Inbox, Kind, Post, Setting, Webhook};
 use super::pb::route;
@@ -61,6 +62,7 @@ impl Stored for Channel {
             name: self.name.as_str().to_owned(),
             kind: Some(kind),
             fallback: self.fallback.map(|c| raw(c.as_bytes())),
+            time_zone: self.time_zone.name().map(str::to_owned),
             disabled: self.disabled.clone(),
             created_ms: self.created_at.as_millis(),
             version: self.version,
@@ -88,6 +90,7 @@ impl Stored for Channel {
             name: name(&m.name)?,
             kind,
             fallback: fallback.transpose()?,
+            time_zone: Zone::from_stored(m.time_zone),
             disabled: m.disabled,
             created_at: time(m.created_ms),
             version: m.version,

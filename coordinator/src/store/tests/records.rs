@@ -10,6 +10,7 @@ use vigilmon_common::monitor::Meaning;
 use vigilmon_common::name::composed;
 use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
+use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::response_times::{HOUR, Points, summarise};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
@@ -332,6 +333,7 @@ fn a_channel_of_every_kind_is_read_back() {
     {
         let channel = Channel {
             kind,
+            time_zone: Zone::from_stored(Some("Asia/Tokyo".to_owned())),
             ..samples::channel(1)
         };
         let read: Channel = record::decode(&record::encode(&channel)).unwrap();

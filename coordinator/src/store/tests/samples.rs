@@ -420,6 +420,7 @@ pub(super) fn channel(n: u64) -> Channel {
             headers: [].into(),
         },
         fallback: Some(channel_id(n + 1)),
+        time_zone: Default::default(),
         disabled: Some("410 Gone".to_owned()),
         created_at: DAY_START,
         version: 4,

@@ -7,8 +7,9 @@ use askama::Template;
 use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::channel::{Channel, ChannelOptions};
 use vigilmon_common::notify::service::Service;
+use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::channel_to_wire;
 use vigilmon_proto::keys::CHANNEL;
@@ -64,6 +65,7 @@ static LAYOUT: Layout = Layout {
                     .hint("One per line."),
                 look("pagerduty.url", "API URL").like("https://events.eu.pagerduty.com/v2/enqueue"),
                 look("telegram.url", "API URL"),
+                look("tz", "Time zone").hint("Used for the times in notifications, such as Europe/Berlin."),
                 look("fallback", "Fallback channel")
                     .channels()
                     .hint("Receives a copy of notifications that this channel cannot deliver."),
@@ -280,6 +282,7 @@ async fn saved(
 ) -> Result<(Channel, Option<String>), CommandError> {
     let site = &asking.pages.site;
     let name = name(given.one("name").trim(), &mut problems);
+    let time_zone = Some(Zone::parse(&channel.time_zone, &mut problems));
     let kind = edited.map(|edited| edited.kind.clone());
     let sealed = site
         .channels
@@ -293,14 +296,15 @@ async fn saved(
         Some(edited) => {
             let id = edited.id.to_string();
             let (name, kind, fallback) = (Some(name), Some(kind), Some(fallback));
+            let options = ChannelOptions { fallback, time_zone };
             let version = Some(version(given));
             engine
-                .update_channel(by, &id, name, kind, fallback, version)
+                .update_channel(by, &id, name, kind, options, version)
                 .await?
         }
         None => {
             let fallback = Some(fallback).filter(|fallback| !fallback.is_empty());
-            engine.create_channel(by, name, kind, fallback).await?
+            engine.create_channel(by, name, kind, ChannelOptions { fallback, time_zone }).await?
         }
     };
     Ok((saved, made))

@@ -42,6 +42,7 @@ struct Delivery {
 struct ChannelPage {
     frame: Frame,
     row: Row,
+    time_zone: String,
     /// What names it, and how many more do.
     users: (Vec<String>, usize),
     /// Whether every channel hears of everything.
@@ -74,6 +75,7 @@ pub(crate) async fn page(
     let page = ChannelPage {
         frame,
         row: Row::of(&channel, &directory),
+        time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
         users: (users, more),
         has_no_routes: directory.routes().is_empty(),
         deliveries,

@@ -1,0 +1,47 @@
+//! Settings that change how a channel's notifications are written and sent.
+
+use serde_json::Value;
+use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::up::{Options, Up};
+
+use crate::scene::SOON;
+use crate::visit::{Visit, value};
+
+#[test]
+fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart() {
+    let (mut up, receiver) = (Up::start(&Options::new()), Receiver::start());
+    let (cli, url) = (up.cli(), receiver.url("local"));
+    let template = r#"{"text": {{ text }}, "at": {{ timestamp }}}"#;
+    let add = |zone| {
+        let add = ["channel", "add", "local", "--webhook", &url, "--secret", SECRET];
+        cli.run(&[&add[..], &["--template", template, "--tz", zone]].concat())
+    };
+    let rejected = add("Asia/Atlantis").err;
+    assert!(rejected.contains("unknown time zone `Asia/Atlantis`"), "{rejected}");
+    assert_eq!(add("asia/tokyo").code, 0);
+    assert!(cli.ok(&["channel", "show", "local"]).contains("Asia/Tokyo"));
+    up.stop();
+    up.start_again(&Options::new());
+    cli.ok(&["channel", "test", "local"]);
+    let body = receiver.wait_for("local", "the test", SOON, |_| true).body;
+    assert!(body["text"].as_str().unwrap().ends_with(" JST"), "{body}");
+    assert!(body["at"].as_str().unwrap().ends_with('Z'), "{body}");
+
+    let stored = || cli.json(&["channel", "show", "local"])["time_zone"].clone();
+    let (exported, file) = (cli.ok(&["export"]), up.folder().join("all.yaml"));
+    let apply = |zone| {
+        std::fs::write(&file, exported.replace("Asia/Tokyo", zone)).unwrap();
+        cli.run(&["apply", "-f", file.to_str().unwrap()])
+    };
+    assert!(apply("Asia/Tokyo").out.contains("no changes"));
+    assert!(apply("Asia/Atlantis").err.contains("unknown time zone"));
+    assert!(apply("Europe/Oslo").out.contains("Europe/Oslo"));
+    assert_eq!(stored(), "Europe/Oslo");
+
+    let (editor, form) = (Visit::begin(&up, "editor"), "/alerts/channels/local/edit");
+    assert_eq!(value(&editor.look(form), "tz"), "Europe/Oslo");
+    let save = |zone| editor.send_form(form, &editor.look(form), &[("tz", zone)]);
+    assert!(save("Oslo").body.contains("Europe/Berlin or UTC"));
+    assert_eq!(save("").status, 303);
+    assert_eq!(stored(), Value::Null);
+}
