@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use minijinja::value::Serde;
-use minijinja::{AutoEscape, Environment, ErrorKind, UndefinedBehavior};
+use minijinja::{Environment, ErrorKind, UndefinedBehavior};
 use serde::de::IgnoredAny;
 use serde_json::json;
 
@@ -16,23 +16,17 @@ use super::message::Message;
 use crate::id::ChannelId;
 use crate::problem::Problems;
 
+mod escape;
+mod names;
 pub(super) mod samples;
+
+use escape::Syntax;
 
 /// Longest template and longest body, in bytes.
 const SOURCE_MAX: usize = 16 * 1024;
 const BODY_MAX: usize = 64 * 1024;
 /// Instructions for one body; a usual template takes about a hundred.
 const FUEL: u64 = 20_000;
-/// What a template can name.
-const VALUES: [&str; 7] = [
-    "type",
-    "timestamp",
-    "data",
-    "title",
-    "text",
-    "link",
-    "ack_link",
-];
 const HEADERS_MAX: usize = 32;
 /// Longest header, in bytes.
 const HEADER_MAX: usize = 4096;
@@ -75,32 +69,52 @@ pub fn render(
     body: &Body,
     message: &Message,
 ) -> Result<Option<String>, TemplateError> {
-    let facts = message.facts_and_labels();
-    let facts = facts.iter().map(ToString::to_string);
-    let mut values = json!(body);
-    values["title"] = json!(message.title);
-    values["text"] = json!(facts.collect::<Vec<_>>().join("\n"));
-    values["link"] = json!(message.link);
-    values["ack_link"] = json!(message.ack_link);
+    render_as(None, source, body, message)
+}
+
+/// As [`render`], for a request with this `Content-Type` header.
+///
+/// # Errors
+/// The template fails, or exceeds a limit.
+pub fn render_as(
+    content_type: Option<&str>,
+    source: &str,
+    body: &Body,
+    message: &Message,
+) -> Result<Option<String>, TemplateError> {
     let mut buffer = vec![0; BODY_MAX];
     let mut room = buffer.as_mut_slice();
-    environment()
+    environment(Syntax::of(content_type))
         .template_from_str(source)?
-        .render_captured_to(Serde(values), &mut room)?;
+        .render_captured_to(Serde(values(body, message)), &mut room)?;
     let written = BODY_MAX - room.len();
     let text = String::from_utf8_lossy(&buffer[..written]);
     Ok((!text.trim().is_empty()).then(|| text.into_owned()))
 }
 
-/// Refuses a template that fails for any type of event. It must give JSON unless `content_type`
-/// says otherwise.
+/// Rejects a template that uses a name that no event has, or fails for any type of event. It must
+/// produce JSON unless `content_type` specifies another format.
 pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) {
-    let is_json = content_type.is_none_or(|it| it.to_ascii_lowercase().contains("json"));
-    if let Err(error) = try_samples(source, is_json) {
-        let remedy = if source.contains('{') {
-            "do not quote values, as in {\"text\": {{ title }}}; missing fields render as null"
-        } else {
+    let syntax = Syntax::of(content_type);
+    let compiles = source.len() <= SOURCE_MAX && environment(syntax).template_from_str(source).is_ok();
+    if compiles && let Err(error) = names::check(source, syntax) {
+        let remedy = "correct the name; labels are in data.monitor.labels";
+        return problems.add("webhook.template", error.0, remedy);
+    }
+    check_stored(source, content_type, problems);
+}
+
+/// As [`check`], for a template that the channel already has. Unknown fields are accepted, because
+/// they may have been stored before they were rejected.
+pub fn check_stored(source: &str, content_type: Option<&str>, problems: &mut Problems) {
+    if let Err(error) = try_samples(source, content_type) {
+        let remedy = if !source.contains('{') {
             "to read the template from a file, use @FILE"
+        } else if Syntax::of(content_type) == Syntax::Json {
+            "do not quote values, as in {\"text\": {{ title }}}; missing fields render as null; \
+                for other formats, set a Content-Type header"
+        } else {
+            "print values as in {{ title | escape }}; fields that the event lacks render as empty"
         };
         problems.add("webhook.template", error.0, remedy);
     }
@@ -137,43 +151,19 @@ pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
     }
 }
 
-fn try_samples(source: &str, is_json: bool) -> Result<(), TemplateError> {
+fn try_samples(source: &str, content_type: Option<&str>) -> Result<(), TemplateError> {
     if source.len() > SOURCE_MAX {
         return Err(TemplateError(format!("is longer than {SOURCE_MAX} bytes")));
     }
-    // A misspelt name would print as null for ever.
-    let environment = environment();
-    let named = environment
-        .template_from_str(source)?
-        .undeclared_variables(false);
-    let is_known = |name: &str| {
-        VALUES.contains(&name) || environment.globals().any(|(known, _)| known == name)
-    };
-    // What is set within an `if` counts as undeclared behind it.
-    let is_set = |name: &str| source.contains(&format!("set {name}"));
-    if let Some(name) = named
-        .iter()
-        .filter(|name| !is_known(name) && !is_set(name))
-        .min()
-    {
-        let line = 1 + source
-            .lines()
-            .take_while(|line| !line.contains(name))
-            .count();
-        return Err(TemplateError(format!(
-            "line {line}: unknown variable `{name:.20}` (available: {})",
-            VALUES.join(", ")
-        )));
-    }
+    let syntax = Syntax::of(content_type);
+    // A syntax error does not depend on the event.
+    environment(syntax).template_from_str(source)?;
     for body in samples::all() {
-        let message = Message {
-            ack_link: ack::link(&body, ChannelId::from_bytes([0; 16]), <[u8]>::to_vec),
-            ..Message::render(&body, &BTreeMap::new(), None)
-        };
         let failed =
             |why: String| TemplateError(format!("cannot render event {}: {why}", body.event));
-        let text = render(source, &body, &message).map_err(|error| failed(error.0))?;
-        if let Some(text) = text.filter(|_| is_json) {
+        let text = render_as(content_type, source, &body, &sample_message(&body));
+        let text = text.map_err(|error| failed(error.0))?;
+        if let Some(text) = text.filter(|_| syntax == Syntax::Json) {
             serde_json::from_str::<IgnoredAny>(&text)
                 .map_err(|error| failed(format!("the output is not valid JSON: {error}")))?;
         }
@@ -181,85 +171,32 @@ fn try_samples(source: &str, is_json: bool) -> Result<(), TemplateError> {
     Ok(())
 }
 
-fn environment<'a>() -> Environment<'a> {
+fn sample_message(body: &Body) -> Message {
+    Message {
+        ack_link: ack::link(body, ChannelId::from_bytes([0; 16]), <[u8]>::to_vec),
+        ..Message::render(body, &BTreeMap::new(), None)
+    }
+}
+
+/// The variables of a template.
+fn values(body: &Body, message: &Message) -> serde_json::Value {
+    let facts = message.facts_and_labels();
+    let facts: Vec<String> = facts.iter().map(ToString::to_string).collect();
+    let mut values = json!(body);
+    values["title"] = json!(message.title);
+    values["text"] = json!(facts.join("\n"));
+    values["link"] = json!(message.link);
+    values["ack_link"] = json!(message.ack_link);
+    values
+}
+
+fn environment<'a>(syntax: Syntax) -> Environment<'a> {
     let mut environment = Environment::new();
     environment.set_fuel(Some(FUEL));
-    environment.set_auto_escape_callback(|_| AutoEscape::Json);
     environment.set_undefined_behavior(UndefinedBehavior::Chainable);
+    syntax.install(&mut environment);
     environment
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn rendered(source: &str, event: &str) -> Option<String> {
-        let body = samples::all()
-            .into_iter()
-            .find(|it| it.event == event)
-            .unwrap();
-        render(
-            source,
-            &body,
-            &Message::render(&body, &BTreeMap::new(), None),
-        )
-        .unwrap()
-    }
-
-    #[test]
-    fn values_print_as_json_and_what_is_lacking_as_null() {
-        let source = "[{{ data.reason.text }},{{ data.reason.status_code }},{{ data.step.route }}]";
-        assert_eq!(
-            rendered(source, "incident.opened").unwrap(),
-            r#"["no \"ok\"",503,null]"#
-        );
-        assert_eq!(rendered(source, "test").unwrap(), "[null,null,null]");
-        assert_eq!(rendered("{% if link %}1{% endif %}\n ", "test"), None);
-    }
-
-    #[test]
-    fn a_mistake_is_told_with_its_event_and_line() {
-        for (source, said) in [
-            ("[\n{{ title ]", "line 2: "),
-            (
-                "[\n{{ titel }}]",
-                "line 2: unknown variable `titel` (available: ",
-            ),
-            (
-                "\n{{ data.incident.duration_seconds / 60 }}",
-                "incident.opened: line 2",
-            ),
-            (
-                "{% if type == 'incident.reminder' %}]{% endif %}",
-                "incident.reminder: the output is not valid JSON",
-            ),
-            ("\"{{ title }}\"", "not valid JSON"),
-            (
-                "{% for n in range(99999) %}{% endfor %}",
-                "more than 20000 steps",
-            ),
-            ("{{ title * 9999 }}", "larger than 65536 bytes"),
-            (&" ".repeat(SOURCE_MAX + 1), "longer than"),
-        ] {
-            let error = try_samples(source, true).unwrap_err().0;
-            assert!(error.contains(said), "{source}: {error}");
-        }
-        assert_eq!(try_samples("{{ title | safe }}", false), Ok(()));
-    }
-
-    #[test]
-    fn headers_that_cannot_be_sent_are_refused_all_at_once() {
-        let mut problems = Problems::none();
-        check_headers(
-            &[
-                ("A", "1"),
-                ("a", "2"),
-                ("b c", ""),
-                ("Webhook-Id", "x"),
-                ("D", "1\n2"),
-            ],
-            &mut problems,
-        );
-        assert_eq!(problems.as_slice().len(), 4, "{problems}");
-    }
-}
+mod tests;

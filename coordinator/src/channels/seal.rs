@@ -252,8 +252,13 @@ impl Checker {
                 let content_type = pairs
                     .iter()
                     .find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
-                template::check(&given.template, content_type.map(|it| it.1), &mut problems);
-                Some(self.sealed(&given.template, kept_template))
+                let sealed = self.sealed(&given.template, kept_template);
+                let check = match kept_template == Some(&sealed) {
+                    true => template::check_stored,
+                    false => template::check,
+                };
+                check(&given.template, content_type.map(|it| it.1), &mut problems);
+                Some(sealed)
             }
         };
         let header = |(name, value): (&str, &str)| {

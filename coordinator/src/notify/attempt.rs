@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
@@ -107,15 +108,15 @@ impl Senders {
                 ..
             } => {
                 let (url, secret) = (self.unseal(url)?, self.unseal(secret)?);
-                let Some(body) = self.webhook_body(channel, template.as_ref(), attempt)? else {
+                let headers = headers
+                    .iter()
+                    .map(|(name, value)| webhook::header(name, &self.open(value)?));
+                let headers = headers.collect::<Result<HeaderMap, Failure>>()?;
+                let Some(body) = self.webhook_body(channel, template.as_ref(), &headers, attempt)? else {
                     return Ok(Attempted::skipped(
                         "the template output is empty for this event".to_owned(),
                     ));
                 };
-                let headers = headers
-                    .iter()
-                    .map(|(name, value)| webhook::header(name, &self.open(value)?));
-                let headers = headers.collect::<Result<_, Failure>>()?;
                 webhook::send(poster, &url, &secret, &row.key, &body, headers, now).await
             }
             ChannelKind::Post {
@@ -163,14 +164,16 @@ impl Senders {
         &self,
         channel: &Channel,
         source: Option<&Sealed>,
+        headers: &HeaderMap,
         attempt: &Attempt<'_>,
     ) -> Result<Option<String>, Failure> {
         let row = &attempt.rows[0];
         let Some(source) = source else {
             return Ok(Some(row.body.clone()));
         };
+        let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
         let rendered =
-            template::render(&self.unseal(source)?, &body(row)?, &self.message(channel, attempt)?);
+            template::render_as(content_type, &self.unseal(source)?, &body(row)?, &self.message(channel, attempt)?);
         rendered.map_err(|error| {
             Failure::new(
                 FailureKind::Rejected,

@@ -45,3 +45,20 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     assert_eq!(save("").status, 303);
     assert_eq!(stored(), Value::Null);
 }
+
+#[test]
+fn a_template_is_escaped_for_the_content_type_of_its_channel() {
+    let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
+    let (cli, url) = (up.cli(), receiver.url("sms"));
+    let add = |template| {
+        let add = ["channel", "add", "sms", "--webhook", &url, "--secret", SECRET];
+        let header = "content-type: application/x-www-form-urlencoded";
+        cli.run(&[&add[..], &["--template", template, "--header", header]].concat())
+    };
+    let rejected = add("a={{ data.monitor.nmae | urlencode }}").err;
+    assert!(rejected.contains("`data.monitor.nmae`"), "{rejected}");
+    assert_eq!(add("a={{ title[:6] | urlencode }}&b={{ '1&2' | escape }}").code, 0);
+    cli.ok(&["channel", "test", "sms"]);
+    let sent = receiver.wait_for("sms", "the test", SOON, |_| true);
+    assert_eq!(sent.raw, "a=TEST%3A%20&b=1%262");
+}

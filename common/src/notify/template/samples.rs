@@ -64,6 +64,28 @@ pub(in crate::notify) fn all() -> Vec<Body> {
     all
 }
 
+/// Events with the optional fields that those of [`all`] omit.
+pub(super) fn optional_fields() -> Vec<Body> {
+    let mut bodies = all();
+    for Body { data, .. } in &mut bodies {
+        data.first_reason = data.reason.clone();
+        if let Some(warning) = &mut data.warning {
+            warning.certificate = Some("example.org".into());
+        }
+        if let Some(incident) = &mut data.incident {
+            incident.up_seconds = incident.duration_seconds;
+        }
+        if let Some(transition) = &mut data.transition {
+            transition.note = "on it".into();
+        }
+        if let Some(heartbeat) = &mut data.heartbeat {
+            heartbeat.cron = Some("0 2 * * *".into());
+            heartbeat.time_zone = Some("UTC".into());
+        }
+    }
+    bodies
+}
+
 fn incident(kind: &str, status: &str) -> Data {
     let end = (status == "resolved").then_some(AT);
     Data {
