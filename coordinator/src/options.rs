@@ -18,7 +18,7 @@ use vigilmon_common::storage::disk::MinFree;
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 
-use crate::smtp::Smtp;
+use crate::smtp::{Authorities, Smtp};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
 
@@ -118,6 +118,9 @@ pub struct Flags {
     /// itself [default: false]
     #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_PROXY_REMOTE_DNS")]
     pub proxy_remote_dns: Option<bool>,
+    /// PEM file with additional CA certificates to trust for notification channels other than email
+    #[arg(long, value_name = "FILE", env = "VIGILMON_CHANNEL_CA_FILE")]
+    pub channel_ca_file: Option<PathBuf>,
     /// SMTP server URL, such as smtp://host:25?tls=none or smtps://user:password@host
     #[arg(
         long,
@@ -253,6 +256,8 @@ pub struct Options {
     pub allow_net: Vec<IpNet>,
     /// The outbound proxy for HTTP channels and the alive URL.
     pub proxy: ProxySettings,
+    /// CA certificates that HTTP channels trust in addition to the system's.
+    pub channel_authorities: Authorities,
     /// The mail relay.
     pub smtp: Option<Smtp>,
     /// The watcher outside.

@@ -120,7 +120,14 @@ pub(super) fn fit_facts(
     for (reason_max, other_max) in FACT_LIMITS {
         let shorten = |Fact { label, value }: &Fact| Fact {
             label,
-            value: fit(value, if *label == "Reason" { reason_max } else { other_max }),
+            value: fit(
+                value,
+                if *label == "Reason" {
+                    reason_max
+                } else {
+                    other_max
+                },
+            ),
         };
         facts = message.facts.iter().map(shorten).collect();
         if total(&facts) <= room_for_facts {

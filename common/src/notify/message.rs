@@ -79,7 +79,12 @@ impl Message {
 
     /// As [`Self::render`], with times shown in `zone`.
     #[must_use]
-    pub fn render_in(zone: &Zone, body: &Body, names: &BTreeMap<Region, String>, copy_of: Option<&str>) -> Self {
+    pub fn render_in(
+        zone: &Zone,
+        body: &Body,
+        names: &BTreeMap<Region, String>,
+        copy_of: Option<&str>,
+    ) -> Self {
         let body = &with_local_texts(body, zone);
         let data = &body.data;
         let mut message = match (&data.warning, &data.incident, &data.transition) {
@@ -121,7 +126,9 @@ impl Message {
         message.link = incident.or_else(warning).cloned();
         message.severity = data.severity();
         let labels = data.monitor.iter().flat_map(|monitor| &monitor.labels);
-        message.labels = labels.map(|(key, value)| format!("{key}={value}")).collect();
+        message.labels = labels
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect();
         if data.warning.is_some() {
             message.link_to = "monitor";
         }
@@ -203,7 +210,12 @@ fn of_test(at: Time, zone: &Zone) -> Message {
     message
 }
 
-fn of_system(system: &SystemPart, incident: &IncidentPart, transition: &TransitionPart, zone: &Zone) -> Message {
+fn of_system(
+    system: &SystemPart,
+    incident: &IncidentPart,
+    transition: &TransitionPart,
+    zone: &Zone,
+) -> Message {
     let mut message = match incident.duration_seconds {
         None => Message::new(Marker::Red, format!("SYSTEM: {}", system.summary)),
         Some(lasted) => {

@@ -96,7 +96,8 @@ pub fn render_as(
 /// produce JSON unless `content_type` specifies another format.
 pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) {
     let syntax = Syntax::of(content_type);
-    let compiles = source.len() <= SOURCE_MAX && environment(syntax).template_from_str(source).is_ok();
+    let compiles =
+        source.len() <= SOURCE_MAX && environment(syntax).template_from_str(source).is_ok();
     if compiles && let Err(error) = names::check(source, syntax) {
         let remedy = "correct the name; labels are in data.monitor.labels";
         return problems.add("webhook.template", error.0, remedy);

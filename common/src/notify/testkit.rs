@@ -248,7 +248,9 @@ pub(super) fn hostile() -> impl Strategy<Value = Message> {
         text().prop_map(|path| Some(format!("https://mon.example.org/a?b&c={path}"))),
     ];
     (marker, text(), facts, link).prop_map(|(marker, title, facts, link)| Message {
-        labels: (0..facts.len()).map(|n| format!("key{n}={title:.200}")).collect(),
+        labels: (0..facts.len())
+            .map(|n| format!("key{n}={title:.200}"))
+            .collect(),
         link_to: "incident",
         severity: None,
         ack_link: link.clone(),

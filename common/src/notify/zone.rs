@@ -31,7 +31,10 @@ impl Zone {
         if known.is_none() && !name.is_empty() {
             problems.add(
                 "tz",
-                format!("unknown time zone `{:.100}`", name.escape_debug().to_string()),
+                format!(
+                    "unknown time zone `{:.100}`",
+                    name.escape_debug().to_string()
+                ),
                 "use an IANA name such as Europe/Berlin or UTC",
             );
         }
@@ -118,11 +121,26 @@ mod tests {
     fn a_time_shows_the_offset_that_applied_at_that_time() {
         for (name, at, expected) in [
             ("", "2026-10-25T00:30:00.9Z", "2026-10-25 00:30:00 UTC"),
-            ("Europe/Paris", "2026-10-25T00:30:00Z", "2026-10-25 02:30:00 CEST"),
-            ("Europe/Paris", "2026-10-25T01:30:00Z", "2026-10-25 02:30:00 CET"),
-            ("Asia/Kathmandu", "2026-01-31T20:00:00Z", "2026-02-01 01:45:00 UTC+05:45"),
+            (
+                "Europe/Paris",
+                "2026-10-25T00:30:00Z",
+                "2026-10-25 02:30:00 CEST",
+            ),
+            (
+                "Europe/Paris",
+                "2026-10-25T01:30:00Z",
+                "2026-10-25 02:30:00 CET",
+            ),
+            (
+                "Asia/Kathmandu",
+                "2026-01-31T20:00:00Z",
+                "2026-02-01 01:45:00 UTC+05:45",
+            ),
         ] {
-            assert_eq!(zone(name).format(Time::parse_rfc3339(at).unwrap()), expected);
+            assert_eq!(
+                zone(name).format(Time::parse_rfc3339(at).unwrap()),
+                expected
+            );
         }
         let missing = Zone::from_stored(Some("Mars/Olympus".to_owned()));
         assert_eq!(missing.format(Time::EPOCH), "1970-01-01 00:00:00 UTC");

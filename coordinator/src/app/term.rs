@@ -276,6 +276,7 @@ pub(super) fn senders(process: &Process, keys: &Keys, inbox: Inbox) -> anyhow::R
         options.smtp.clone(),
         inbox,
     )
+    .and_then(|senders| senders.with_authorities(&options.channel_authorities))
     .map(|senders| senders.with_proxy(options.proxy.clone()))
 }
 

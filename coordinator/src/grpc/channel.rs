@@ -65,13 +65,22 @@ impl ChannelService for Api {
         let time_zone = Some(Zone::parse(&given.time_zone, &mut problems));
         let sealed = self.channels.seal_waiting(given.kind, None, &mut problems);
         let sealed = sealed.await.map_err(error::status)?;
-        let (Some(name), Some((kind, made_secret)), true) = (name, sealed, problems.is_empty()) else {
+        let (Some(name), Some((kind, made_secret)), true) = (name, sealed, problems.is_empty())
+        else {
             return Err(error::invalid(&problems));
         };
         let fallback = Some(given.fallback).filter(|fallback| !fallback.is_empty());
         let made = self
             .engine
-            .create_channel(caller.actor(), name, kind, ChannelOptions { fallback, time_zone })
+            .create_channel(
+                caller.actor(),
+                name,
+                kind,
+                ChannelOptions {
+                    fallback,
+                    time_zone,
+                },
+            )
             .await;
         let channel = made.map_err(error::status)?;
         Ok(Response::new(show_once(
@@ -96,7 +105,9 @@ impl ChannelService for Api {
             .name
             .then(|| name(&given.name, &mut problems))
             .flatten();
-        let time_zone = wanted.time_zone.then(|| Zone::parse(&given.time_zone, &mut problems));
+        let time_zone = wanted
+            .time_zone
+            .then(|| Zone::parse(&given.time_zone, &mut problems));
         let sealed = if wanted.kind {
             let checker = &self.channels;
             let sealed = checker.seal_waiting(given.kind, Some(stored.kind.clone()), &mut problems);
@@ -109,7 +120,10 @@ impl ChannelService for Api {
             .map_err(|problems| error::invalid(&problems))?;
         let (kind, made) = sealed.unzip();
         let fallback = wanted.fallback.then_some(given.fallback);
-        let options = ChannelOptions { fallback, time_zone };
+        let options = ChannelOptions {
+            fallback,
+            time_zone,
+        };
         let (id, etag) = (stored.id.to_string(), etag(&given.etag));
         let saved = self
             .engine

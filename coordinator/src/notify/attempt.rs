@@ -21,7 +21,7 @@ use super::post::Poster;
 use super::webhook;
 use crate::demo::inbox::{Inbox, InboxMessage};
 use crate::secret::SecretKey;
-use crate::smtp::Smtp;
+use crate::smtp::{Authorities, Smtp};
 
 /// A sender for each kind of channel.
 pub struct Senders {
@@ -68,6 +68,17 @@ impl Senders {
         }
     }
 
+    /// Trusts these CA certificates for HTTP channels, in addition to the system's.
+    ///
+    /// # Errors
+    /// TLS cannot be set up.
+    pub fn with_authorities(self, authorities: &Authorities) -> anyhow::Result<Self> {
+        Ok(Self {
+            poster: self.poster.with_certificates(authorities.certificates())?,
+            ..self
+        })
+    }
+
     /// Sends the message of an attempt.
     pub(super) async fn send(
         &self,
@@ -112,7 +123,9 @@ impl Senders {
                     .iter()
                     .map(|(name, value)| webhook::header(name, &self.open(value)?));
                 let headers = headers.collect::<Result<HeaderMap, Failure>>()?;
-                let Some(body) = self.webhook_body(channel, template.as_ref(), &headers, attempt)? else {
+                let Some(body) =
+                    self.webhook_body(channel, template.as_ref(), &headers, attempt)?
+                else {
                     return Ok(Attempted::skipped(
                         "the template output is empty for this event".to_owned(),
                     ));
@@ -134,7 +147,11 @@ impl Senders {
                 poster.send(service, &opened, &outgoing, now).await
             }
             ChannelKind::Email { to } => match &self.mailer {
-                Some(mailer) => mailer.send(to, attempt.rows, &self.message(channel, attempt)?).await,
+                Some(mailer) => {
+                    mailer
+                        .send(to, attempt.rows, &self.message(channel, attempt)?)
+                        .await
+                }
                 None => {
                     let text = "no SMTP server is configured; set VIGILMON_SMTP_URL and restart \
                         the coordinator";
@@ -172,8 +189,12 @@ impl Senders {
             return Ok(Some(row.body.clone()));
         };
         let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
-        let rendered =
-            template::render_as(content_type, &self.unseal(source)?, &body(row)?, &self.message(channel, attempt)?);
+        let rendered = template::render_as(
+            content_type,
+            &self.unseal(source)?,
+            &body(row)?,
+            &self.message(channel, attempt)?,
+        );
         rendered.map_err(|error| {
             Failure::new(
                 FailureKind::Rejected,

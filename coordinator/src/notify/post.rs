@@ -5,7 +5,6 @@
 //! elsewhere. Addresses written in the URL itself are judged before. No redirects, no proxies of
 //! the environment, a bounded answer. Requests through the configured proxy are in `tunnel`.
 
-use std::error::Error;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +12,7 @@ use std::time::Duration;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
 use reqwest::{Client, Request, Response, StatusCode, Url, redirect};
+use rustls_pki_types::CertificateDer;
 use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, retry_after};
 use vigilmon_common::notify::service::{Outgoing, Reply, Service, Settings};
@@ -20,7 +20,11 @@ use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Stopwatch;
 
+mod failure;
+mod trust;
 mod tunnel;
+
+use failure::{LookupError, denied_failure};
 
 const USER_AGENT: &str = concat!("Vigilmon/", env!("CARGO_PKG_VERSION"));
 /// How long a receiver may take, from the look-up of its name to the end of its answer. Standard
@@ -45,7 +49,25 @@ impl Poster {
     /// # Errors
     /// TLS cannot be set up.
     pub(super) fn new(policy: Arc<AddressPolicy>) -> anyhow::Result<Self> {
-        let tls = tls();
+        Self::trusting(policy, &[])
+    }
+
+    /// Trusts `certificates` in addition to the system's CA certificates.
+    pub(super) fn with_certificates(
+        self,
+        certificates: &[CertificateDer<'static>],
+    ) -> anyhow::Result<Self> {
+        if certificates.is_empty() {
+            return Ok(self);
+        }
+        Ok(Self::trusting(self.policy, certificates)?.with_proxy(self.proxy))
+    }
+
+    fn trusting(
+        policy: Arc<AddressPolicy>,
+        certificates: &[CertificateDer<'static>],
+    ) -> anyhow::Result<Self> {
+        let tls = trust::client_config(certificates)?;
         let client = Client::builder()
             .tls_backend_preconfigured(tls.clone())
             .dns_resolver(Guard(Arc::clone(&policy)))
@@ -169,7 +191,10 @@ impl Poster {
             }
             None => {
                 let response = self.client.execute(request).await;
-                (response.map_err(|error| failure_of(&error))?, None)
+                (
+                    response.map_err(|error| failure::of_request(&error, None))?,
+                    None,
+                )
             }
         };
         let remaining = REQUEST_TIMEOUT.saturating_sub(watch.elapsed());
@@ -187,7 +212,9 @@ impl Poster {
             .header(CONTENT_TYPE, "application/json");
         // These replace what is set so far.
         let request = request.headers(headers).body(body);
-        request.build().map_err(|error| failure_of(&error))
+        request
+            .build()
+            .map_err(|error| failure::of_request(&error, None))
     }
 
     /// Addresses in the URL itself are never looked up, so the guard does not see them.
@@ -223,50 +250,15 @@ async fn read(mut response: Response, now: Time, within: Duration) -> Reply {
     }
 }
 
-/// What went wrong, without the URL, which may be a secret.
-fn failure_of(error: &reqwest::Error) -> Failure {
-    let mut cause: &(dyn Error + 'static) = error;
-    loop {
-        if let Some(AddressDenied(denied)) = cause.downcast_ref::<AddressDenied>() {
-            return denied_failure(denied);
-        }
-        match cause.source() {
-            Some(source) => cause = source,
-            None => break,
-        }
-    }
-    if error.is_timeout() {
-        return Failure::transient(format!("no response within {}s", REQUEST_TIMEOUT.as_secs()));
-    }
-    let what = if error.is_connect() {
-        "cannot connect"
-    } else {
-        "request failed"
-    };
-    Failure::transient(format!("{what}: {cause}"))
-}
-
-/// The name may lead elsewhere soon, or the operator may allow the address.
-fn denied_failure(denied: &Denied) -> Failure {
-    Failure::new(
-        FailureKind::Doubtful,
-        format!("address not allowed: {denied}"),
-    )
-}
-
 /// Resolves names to allowed addresses alone.
 struct Guard(Arc<AddressPolicy>);
-
-/// A name that leads to denied addresses alone.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-struct AddressDenied(Denied);
 
 impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
         let policy = Arc::clone(&self.0);
         Box::pin(async move {
-            let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
+            let found = tokio::net::lookup_host((name.as_str(), 0)).await;
+            let found = found.map_err(|_| LookupError::Unresolved(name.as_str().to_owned()))?;
             let mut allowed: Vec<SocketAddr> = Vec::new();
             let mut refused = None;
             for address in found {
@@ -276,27 +268,11 @@ impl Resolve for Guard {
                 }
             }
             match refused {
-                Some(denied) if allowed.is_empty() => Err(AddressDenied(denied).into()),
+                Some(denied) if allowed.is_empty() => Err(LookupError::Denied(denied).into()),
                 _ => Ok(Box::new(allowed.into_iter()) as Addrs),
             }
         })
     }
-}
-
-/// Trusts what the machine trusts; where it has no list of authorities, the one built in.
-fn tls() -> rustls::ClientConfig {
-    let mut roots = rustls::RootCertStore::empty();
-    let native = rustls_native_certs::load_native_certs();
-    roots.add_parsable_certificates(native.certs);
-    if roots.is_empty() {
-        roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .expect("the provider has the versions that it was built with")
-        .with_root_certificates(roots)
-        .with_no_client_auth()
 }
 
 #[cfg(test)]

@@ -52,6 +52,13 @@ pub(super) fn check(
     let mut proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
     let remote_dns = file.truth("proxy.remote_dns").map(|given| given.value);
     proxy.remote_dns = flags.proxy_remote_dns.or(remote_dns).unwrap_or(false);
+    let ca_file = file.path_under(
+        "--channel-ca-file",
+        &flags.channel_ca_file,
+        "channels.ca_file",
+    );
+    let channel_authorities =
+        ca_file.and_then(|it| read_authorities(it, "receiver", &mut problems));
     let http_files = [&daemon.http_tls_cert_file, &daemon.http_tls_key_file];
     let http_certificate = certificate("http", http_files, &mut file, &mut problems);
     let grpc_files = [&daemon.grpc_tls_cert_file, &daemon.grpc_tls_key_file];
@@ -91,6 +98,7 @@ pub(super) fn check(
         display_names,
         allow_net,
         proxy,
+        channel_authorities: channel_authorities.unwrap_or_default(),
         smtp,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
@@ -282,7 +290,7 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     let sender = from.as_ref().map(|from| from.value.as_str());
     let parsed = Smtp::parse(&Secret::new(url.value), sender.unwrap_or_default());
     // What else is wrong is said at once.
-    let authorities = authorities.and_then(|file| relay_authorities(file, problems));
+    let authorities = authorities.and_then(|file| read_authorities(file, "SMTP server", problems));
     let hello = hello.and_then(|hello| relay_hello(hello, problems));
     match parsed {
         Ok(smtp) => Some(smtp.greet_as(hello).trust(authorities.unwrap_or_default())),
@@ -317,11 +325,16 @@ fn relay_hello(given: Given<String>, problems: &mut Problems) -> Option<Hello> {
     }
 }
 
-fn relay_authorities(given: Given<PathBuf>, problems: &mut Problems) -> Option<Authorities> {
+fn read_authorities(
+    given: Given<PathBuf>,
+    server: &str,
+    problems: &mut Problems,
+) -> Option<Authorities> {
     match Authorities::read(&given.value) {
         Ok(authorities) => Some(authorities),
         Err(why) => {
-            let remedy = "specify the PEM file of the CA that signed the SMTP server's certificate";
+            let remedy =
+                format!("specify the PEM file of the CA that signed the {server}'s certificate");
             problems.add(given.place, why, remedy);
             None
         }

@@ -219,3 +219,25 @@ fn the_example_says_the_default_where_its_value_is_another() {
     }
     assert!(marked > 0);
 }
+
+#[test]
+fn the_ca_file_for_channels_is_read_and_validated() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("ca.pem");
+    let text = format!("[channels]\nca_file = '{}'\n", path.display());
+    let check = || check::check(&DaemonFlags::default(), file(&text));
+    assert!(
+        check()
+            .unwrap_err()
+            .to_string()
+            .contains(":2: channels.ca_file: cannot read")
+    );
+    std::fs::write(&path, "no certificate").unwrap();
+    assert!(check().unwrap_err().to_string().contains("no PEM-encoded"));
+    let own = rcgen::generate_simple_self_signed(["ca.test".to_owned()]).unwrap();
+    std::fs::write(&path, own.cert.pem()).unwrap();
+    assert_eq!(
+        check().unwrap().0.channel_authorities.certificates().len(),
+        1
+    );
+}

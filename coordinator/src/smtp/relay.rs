@@ -179,11 +179,15 @@ impl Authorities {
         let mut store = RootCertStore::empty();
         for authority in &found {
             let added = store.add(authority.clone());
-            added.map_err(|error| {
-                format!("{name} does not contain a valid CA certificate: {error}")
-            })?;
+            added.map_err(|_| format!("{name} does not contain a valid CA certificate"))?;
         }
         Ok(Self(found))
+    }
+
+    /// The certificates, in the order of the file.
+    #[must_use]
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
+        &self.0
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
+use vigilmon_runtime::tls_failure::TlsFailure;
 
 use super::address::needs_utf8;
 use super::one_line;
@@ -346,14 +347,14 @@ impl Trouble {
             .take(SAID_MAX)
             .collect();
         let Some(code) = error.status().map(|code| code.to_string()) else {
-            let remedy = if cause.contains("UnknownIssuer") {
-                "; specify the server's CA certificate with --smtp-ca-file"
-            } else if cause.contains("CaUsedAsEndEntity") {
-                "; configure the SMTP server with a non-CA certificate (CA:FALSE)"
-            } else {
-                ""
+            let trust_remedy = match cause.contains("CaUsedAsEndEntity") {
+                true => "configure the SMTP server with a non-CA certificate (CA:FALSE)",
+                false => "specify the server's CA certificate with --smtp-ca-file",
             };
-            return Failure::transient(format!("{UNUSABLE}{cause}{remedy}"));
+            return Failure::transient(match TlsFailure::of(error, trust_remedy) {
+                Some(tls) => format!("{UNUSABLE}{}; {}", tls.cause, tls.remedy),
+                None => format!("{UNUSABLE}{cause}"),
+            });
         };
         let text = format!("{before_code}{code} {cause}");
         // As a word: `heloise@example.com` may be refused too.

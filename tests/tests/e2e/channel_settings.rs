@@ -1,7 +1,9 @@
 //! Settings that change how a channel's notifications are written and sent.
 
 use serde_json::Value;
+use vigilmon_tests::authority::Authority;
 use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::{Options, Up};
 
 use crate::scene::SOON;
@@ -13,11 +15,22 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     let (cli, url) = (up.cli(), receiver.url("local"));
     let template = r#"{"text": {{ text }}, "at": {{ timestamp }}}"#;
     let add = |zone| {
-        let add = ["channel", "add", "local", "--webhook", &url, "--secret", SECRET];
+        let add = [
+            "channel",
+            "add",
+            "local",
+            "--webhook",
+            &url,
+            "--secret",
+            SECRET,
+        ];
         cli.run(&[&add[..], &["--template", template, "--tz", zone]].concat())
     };
     let rejected = add("Asia/Atlantis").err;
-    assert!(rejected.contains("unknown time zone `Asia/Atlantis`"), "{rejected}");
+    assert!(
+        rejected.contains("unknown time zone `Asia/Atlantis`"),
+        "{rejected}"
+    );
     assert_eq!(add("asia/tokyo").code, 0);
     assert!(cli.ok(&["channel", "show", "local"]).contains("Asia/Tokyo"));
     up.stop();
@@ -51,14 +64,58 @@ fn a_template_is_escaped_for_the_content_type_of_its_channel() {
     let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
     let (cli, url) = (up.cli(), receiver.url("sms"));
     let add = |template| {
-        let add = ["channel", "add", "sms", "--webhook", &url, "--secret", SECRET];
+        let add = [
+            "channel",
+            "add",
+            "sms",
+            "--webhook",
+            &url,
+            "--secret",
+            SECRET,
+        ];
         let header = "content-type: application/x-www-form-urlencoded";
         cli.run(&[&add[..], &["--template", template, "--header", header]].concat())
     };
     let rejected = add("a={{ data.monitor.nmae | urlencode }}").err;
     assert!(rejected.contains("`data.monitor.nmae`"), "{rejected}");
-    assert_eq!(add("a={{ title[:6] | urlencode }}&b={{ '1&2' | escape }}").code, 0);
+    assert_eq!(
+        add("a={{ title[:6] | urlencode }}&b={{ '1&2' | escape }}").code,
+        0
+    );
     cli.ok(&["channel", "test", "sms"]);
     let sent = receiver.wait_for("sms", "the test", SOON, |_| true);
     assert_eq!(sent.raw, "a=TEST%3A%20&b=1%262");
+}
+
+#[test]
+fn the_hint_for_a_private_ca_leads_to_a_trusted_connection() {
+    let (directory, ca) = (tempfile::tempdir().unwrap(), Authority::new());
+    let server = TlsServer::start(&ca.issue(directory.path(), |params| {
+        params
+            .distinguished_name
+            .push(rcgen::DnType::CommonName, "receiver");
+    }));
+    let ca_file = directory.path().join("ca.pem");
+    std::fs::write(&ca_file, ca.pem()).unwrap();
+    let ca_file = ca_file.to_str().unwrap();
+    let url = format!("https://127.0.0.1:{}/alerts", server.port());
+    let test = |options: Options| {
+        let up = Up::start(&options);
+        up.cli().ok(&["channel", "add", "phone", "--ntfy", &url]);
+        up.cli().run(&["channel", "test", "phone"]).err
+    };
+    let untrusted = test(Options::new());
+    let (error, hint) = untrusted.split_once("hint:").unwrap();
+    assert!(
+        error.contains("not trusted") && hint.contains("--channel-ca-file"),
+        "{untrusted}"
+    );
+    for options in [
+        Options::new().args(&["--channel-ca-file", ca_file]),
+        Options::new().env("SSL_CERT_FILE", ca_file),
+    ] {
+        // The server does not speak HTTP, so this error shows that the handshake succeeded.
+        let error = test(options);
+        assert!(error.contains("not valid HTTP"), "{error}");
+    }
 }

@@ -112,7 +112,7 @@ fn a_relay_of_an_unknown_authority_gets_nothing() {
             .env("VIGILMON_SMTP_FROM", "vigilmon@example.com");
         let said = Office::with(&options).fails(&relay);
         assert!(
-            said.contains("certificate") && said.contains("--smtp-ca-file"),
+            said.contains("certificate is not trusted") && said.contains("--smtp-ca-file"),
             "{said}"
         );
     }

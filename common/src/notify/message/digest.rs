@@ -80,7 +80,12 @@ impl Message {
 
     /// As [`Self::digest`], with times shown in `zone`.
     #[must_use]
-    pub fn digest_in(zone: &Zone, bodies: &[Body], down_now: Option<usize>, copies_of: Option<&str>) -> Self {
+    pub fn digest_in(
+        zone: &Zone,
+        bodies: &[Body],
+        down_now: Option<usize>,
+        copies_of: Option<&str>,
+    ) -> Self {
         let bodies: Vec<Body> = bodies.iter().map(|it| with_local_texts(it, zone)).collect();
         let groups = grouped(&bodies);
         let count = |(group, bodies): (&Group, &Vec<&Body>)| {

@@ -215,7 +215,10 @@ fn times_in_a_system_summary_are_converted_in_notifications_and_digests() {
     let single = Message::render_in(&tokyo(), &body, &BTreeMap::new(), None);
     for message in [single, Message::digest_in(&tokyo(), &[body], None, None)] {
         let text = message.to_text();
-        assert!(text.contains("18:00:00 JST") && !text.contains("UTC"), "{text}");
+        assert!(
+            text.contains("18:00:00 JST") && !text.contains("UTC"),
+            "{text}"
+        );
     }
 }
 

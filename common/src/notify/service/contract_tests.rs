@@ -254,12 +254,16 @@ fn every_service_shows_the_labels_without_mentions() {
     let labels = [("env", "prod"), ("owner", "@everyone")];
     let (message, body) = labeled(labels.map(|(key, value)| (key.into(), value.into())));
     for service in SERVICES {
-        let sent = requests(service.name, &message, body.clone()).remove(0).body;
+        let sent = requests(service.name, &message, body.clone())
+            .remove(0)
+            .body;
         assert!(sent.contains("env=prod, owner=@\u{200b}everyone"), "{sent}");
     }
     let (message, body) = labeled([]);
     for service in SERVICES {
-        let sent = requests(service.name, &message, body.clone()).remove(0).body;
+        let sent = requests(service.name, &message, body.clone())
+            .remove(0)
+            .body;
         assert!(!sent.contains("Labels"), "{sent}");
     }
 }
@@ -269,7 +273,9 @@ fn labels_that_do_not_fit_are_counted() {
     let long = (0..31).map(|n| (format!("key{n:02}"), "界".repeat(200)));
     let (message, body) = labeled(long.chain([("zone".into(), "a".into())]));
     for service in SERVICES {
-        let sent = requests(service.name, &message, body.clone()).remove(0).body;
+        let sent = requests(service.name, &message, body.clone())
+            .remove(0)
+            .body;
         let expected = match service.name {
             "pagerduty" => "界, zone=a\"",
             _ => "界, zone=a and 27 more",
@@ -299,7 +305,12 @@ fn long_details_and_labels_displace_neither_the_reason_nor_the_links() {
             "slack" => text(&request, "/text"),
             _ => request.body,
         };
-        for part in [reason.as_str(), "at noon", "Labels", "https://example.org/incidents/"] {
+        for part in [
+            reason.as_str(),
+            "at noon",
+            "Labels",
+            "https://example.org/incidents/",
+        ] {
             assert!(sent.contains(part), "{service:?} lacks {part}: {sent}");
         }
         assert_eq!(sent.contains("/ack/token"), service.name != "pagerduty");

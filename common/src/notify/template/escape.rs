@@ -41,7 +41,9 @@ impl Syntax {
     /// Adds the escaping filters and the formatter for this syntax.
     pub(super) fn install(self, environment: &mut Environment<'_>) {
         environment.set_auto_escape_callback(|_| AutoEscape::Json);
-        environment.add_filter("urlencode", move |value: &Value| self.escaped(urlencode(value)));
+        environment.add_filter("urlencode", move |value: &Value| {
+            self.escaped(urlencode(value))
+        });
         environment.add_filter("xml", move |value: &Value| self.escaped(xml(&text(value))));
         for name in ["escape", "e"] {
             environment.add_filter(name, move |state: &mut State<'_, '_>, value: &Value| {

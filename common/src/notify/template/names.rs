@@ -28,7 +28,10 @@ pub(super) fn check(source: &str, syntax: Syntax) -> Result<(), TemplateError> {
         let mut buffer = vec![0; BODY_MAX];
         let _ = template.render_captured_to(context, buffer.as_mut_slice());
     }
-    let mut paths = missed.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let mut paths = missed
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone();
     paths.extend(template.undeclared_variables(true));
     // What is set within an `if` counts as undeclared after it.
     let is_defined = |name: &str| {
@@ -51,7 +54,11 @@ fn check_path(path: &str, schema: &Json, source: &str) -> Result<(), TemplateErr
         }
         let Some(child) = node.get(name) else {
             let lines = source.lines().position(|line| line.contains(name));
-            let what = if parent.is_empty() { "variable" } else { "field" };
+            let what = if parent.is_empty() {
+                "variable"
+            } else {
+                "field"
+            };
             let available = match node.as_object() {
                 Some(fields) => {
                     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
@@ -119,6 +126,11 @@ impl Object for Recorder {
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        Enumerator::Values(self.fields.keys().map(|key| Value::from(key.as_str())).collect())
+        Enumerator::Values(
+            self.fields
+                .keys()
+                .map(|key| Value::from(key.as_str()))
+                .collect(),
+        )
     }
 }

@@ -18,7 +18,9 @@ fn with_title(content_type: Option<&str>, source: &str, title: &str) -> String {
         title: title.to_owned(),
         ..sample_message(&body)
     };
-    render_as(content_type, source, &body, &message).unwrap().unwrap()
+    render_as(content_type, source, &body, &message)
+        .unwrap()
+        .unwrap()
 }
 
 fn rendered(source: &str, event: &str) -> Option<String> {
@@ -102,7 +104,10 @@ fn a_form_receiver_decodes_the_original_text() {
     ] {
         let sent = with_title(FORM, source, title);
         let fields: Vec<_> = url::form_urlencoded::parse(sent.as_bytes()).collect();
-        assert_eq!(fields, [("To".into(), "1".into()), ("Body".into(), title.into())]);
+        assert_eq!(
+            fields,
+            [("To".into(), "1".into()), ("Body".into(), title.into())]
+        );
         assert!(sent.chars().all(|c| c.is_ascii_graphic()), "{sent}");
     }
 }
@@ -118,10 +123,18 @@ fn values_are_escaped_for_the_content_type() {
         (TEXT, "{{ title | escape }}", "<a b='c'>\"&\u{fffd}\n"),
         (None, "{{ title[:2] | escape }}", "\"<a\""),
         (None, "{{ '?q=' ~ title[:2] | urlencode }}", "\"?q=%3Ca\""),
-        (XML, "{{ data.step.route | e }}|{{ none | e }}|{{ 5 | e }}|{{ true | e }}", "||5|true"),
+        (
+            XML,
+            "{{ data.step.route | e }}|{{ none | e }}|{{ 5 | e }}|{{ true | e }}",
+            "||5|true",
+        ),
         (FORM, "a={{ data.step.route | urlencode }}", "a="),
     ] {
-        assert_eq!(with_title(content_type, source, title), expected, "{source}");
+        assert_eq!(
+            with_title(content_type, source, title),
+            expected,
+            "{source}"
+        );
     }
 }
 
@@ -132,7 +145,11 @@ fn values_without_a_filter_remain_json_and_cannot_corrupt_the_body() {
         (FORM, "p={\"t\": {{ title }}}", "p={\"t\": \"a%26<b\"}"),
         (XML, "<m t={{ title }}/>", "<m t=\"a&amp;&lt;b\"/>"),
         (XML, "<m>{{ title | safe }}</m>", "<m>a&<b</m>"),
-        (XML, "{% autoescape 'html' %}{{ title }}{% endautoescape %}", "a&amp;&lt;b"),
+        (
+            XML,
+            "{% autoescape 'html' %}{{ title }}{% endautoescape %}",
+            "a&amp;&lt;b",
+        ),
     ] {
         assert_eq!(with_title(content_type, source, "a&<b"), expected);
     }
@@ -150,14 +167,20 @@ fn a_field_that_no_event_has_is_rejected_with_the_valid_names() {
         "{% if type == 'other' %}{{ data.monitor.nmae }}{% endif %}",
     ] {
         let error = rejection(source, None).unwrap_or_default();
-        assert!(error.contains(expected) && error.contains("name"), "{source}: {error}");
+        assert!(
+            error.contains(expected) && error.contains("name"),
+            "{source}: {error}"
+        );
         let mut problems = Problems::none();
         check_stored(source, None, &mut problems);
         assert!(problems.is_empty(), "{source}: {problems}");
     }
     for (source, expected) in [
         ("{{ titel[:250] }}", "unknown variable `titel`"),
-        ("\n{{ data.labels.env }}", "line 2: unknown field `data.labels`"),
+        (
+            "\n{{ data.labels.env }}",
+            "line 2: unknown field `data.labels`",
+        ),
         ("{{ title.text }}", "`title` has no fields"),
     ] {
         let error = rejection(source, None).unwrap_or_default();

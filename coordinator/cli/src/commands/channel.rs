@@ -132,12 +132,16 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
     };
     let answer = client.channels().test(request).await?.into_inner();
     if !answer.delivered {
-        let message = format!("the test notification to {name} failed: {}", answer.detail);
-        return Err(Failure::new(
-            exit::FAILED,
-            message,
-            "test notifications are not retried; fix the channel and test it again",
-        ));
+        // The detail of a connection failure ends with its remedy.
+        let (cause, hint) = match answer.detail.split_once("; ") {
+            Some((cause, remedy)) if cause.starts_with("cannot connect") => (cause, remedy),
+            _ => (
+                answer.detail.as_str(),
+                "test notifications are not retried; fix the channel and test it again",
+            ),
+        };
+        let message = format!("the test notification to {name} failed: {cause}");
+        return Err(Failure::new(exit::FAILED, message, hint));
     }
     let value = json!({ "delivered": true, "detail": answer.detail, "key": answer.key });
     Ok(done(

@@ -18,8 +18,8 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unheard, Watched};
-use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 
 use super::directory::Directory;

@@ -1,6 +1,7 @@
 use super::*;
 use crate::notify::testkit::{Planned, Receiver, now};
 
+mod certificates;
 mod services;
 
 fn poster(policy: AddressPolicy) -> Poster {
@@ -100,7 +101,9 @@ async fn a_receiver_that_is_not_there_may_come_back() {
     let refused = failure(send(&format!("http://{address}/secret-path")).await);
     assert_eq!(refused.kind, FailureKind::Transient);
     assert!(
-        refused.text.starts_with("cannot connect: "),
+        refused
+            .text
+            .starts_with("cannot connect: connection refused; "),
         "{}",
         refused.text
     );
@@ -131,7 +134,9 @@ async fn an_answer_that_is_cut_off_counts_by_its_status() {
         let refused = failure(answered(answer).await);
         assert_eq!(refused.kind, FailureKind::Transient);
         assert!(
-            refused.text.starts_with("request failed: "),
+            refused
+                .text
+                .starts_with("request failed: the server closed "),
             "{}",
             refused.text
         );

@@ -24,7 +24,8 @@ use vigilmon_common::notify::delivery::Failure;
 use vigilmon_common::proxy::{Proxy, TunnelFault};
 use vigilmon_runtime::proxy::tunnel;
 
-use super::{Poster, REQUEST_TIMEOUT, USER_AGENT, denied_failure};
+use super::failure::{denied_failure, of_request};
+use super::{Poster, REQUEST_TIMEOUT, USER_AGENT};
 
 /// Limit for the local lookup if the proxy resolves hostnames: such networks often drop DNS queries.
 const OPTIONAL_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -45,7 +46,7 @@ impl Poster {
         let exchange = async {
             let stream = self.open_tunnel(proxy, request.url()).await?;
             let response = self.send_in_tunnel(stream, request).await;
-            response.map_err(|error| failure(format!("request failed: {error}")))
+            response.map_err(|error| of_request(&*error, Some(proxy)))
         };
         let response = timeout(REQUEST_TIMEOUT, exchange).await;
         response

@@ -296,7 +296,10 @@ async fn saved(
         Some(edited) => {
             let id = edited.id.to_string();
             let (name, kind, fallback) = (Some(name), Some(kind), Some(fallback));
-            let options = ChannelOptions { fallback, time_zone };
+            let options = ChannelOptions {
+                fallback,
+                time_zone,
+            };
             let version = Some(version(given));
             engine
                 .update_channel(by, &id, name, kind, options, version)
@@ -304,7 +307,17 @@ async fn saved(
         }
         None => {
             let fallback = Some(fallback).filter(|fallback| !fallback.is_empty());
-            engine.create_channel(by, name, kind, ChannelOptions { fallback, time_zone }).await?
+            engine
+                .create_channel(
+                    by,
+                    name,
+                    kind,
+                    ChannelOptions {
+                        fallback,
+                        time_zone,
+                    },
+                )
+                .await?
         }
     };
     Ok((saved, made))
