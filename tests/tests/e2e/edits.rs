@@ -85,6 +85,19 @@ fn every_edit_command_prints_what_it_removes() {
         "status-page edit acme --monitors job",
         &["--monitors Core/web=Site"],
     );
+    assert_removes(&cli, "monitor edit web --tls 127.0.0.1:9 --insecure", &[]);
+    let lost = ["--insecure (the type changed from tls to ping)"];
+    assert_removes(&cli, "monitor edit web --ping 127.0.0.1", &lost);
+    assert_removes(
+        &cli,
+        &format!("monitor edit web --http {url} --add-json $.a==1"),
+        &[],
+    );
+    assert_removes(
+        &cli,
+        "monitor edit web --remove-json $.a==1",
+        &["--json '$.a == 1'"],
+    );
     assert!(run(&cli, "monitor edit -h", 0).out.contains("replaces"));
 }
 

@@ -4,8 +4,9 @@
 //! therefore never overwritten, and the report of removed entries is exact.
 
 use tonic::{Code, Status};
+use vigilmon_proto::keys::ValueType;
 
-use super::{FlagErrors, Flags, FromFlags, ParsedFlags};
+use super::{FlagErrors, Flags, FromFlags, ParsedFlags, kinds};
 use crate::failure::Failure;
 use crate::output;
 
@@ -31,13 +32,46 @@ impl Notes {
 impl<M: FromFlags> ParsedFlags<M> {
     /// The message and update mask that apply these flags to `stored`.
     pub(super) fn update_for(&self, stored: &M) -> Result<(M, Vec<String>), Failure> {
-        let (mut message, mut mask) = (self.message.clone(), self.mask.clone());
+        let (mut message, mut mask) = (
+            self.message.clone(),
+            unsupported_paths(stored, &self.message),
+        );
+        mask.extend(self.mask.iter().cloned());
         let mut errors = FlagErrors::default();
         for change in &self.changes {
             mask.extend(errors.note(change.apply(stored, &mut message)));
         }
         errors.or((message, mask))
     }
+}
+
+/// The paths of the stored options that the new check type does not support. Check types share
+/// some fields, and the coordinator rejects a ping or DNS check that still has TLS options.
+///
+/// These paths must come first in the mask, because the last path determines the type.
+fn unsupported_paths<M: FromFlags>(stored: &M, update: &M) -> Vec<String> {
+    let type_of = |message: &M| kinds::<M>().find(|kind| (kind.case.is)(message));
+    let (Some(old), Some(new)) = (type_of(stored), type_of(update)) else {
+        return Vec::new();
+    };
+    let mut paths = Vec::new();
+    for key in old.table.keys {
+        let is_supported = key
+            .flag
+            .as_ref()
+            .is_none_or(|flag| new.key(flag.id()).is_some());
+        let path = match &key.value {
+            _ if is_supported => continue,
+            ValueType::Text(field)
+            | ValueType::Certificates(field)
+            | ValueType::PrivateKey(field) => field.path,
+            ValueType::Truth(field) => field.path,
+            ValueType::Durations(field) => field.path,
+            _ => continue,
+        };
+        paths.push(format!("{}{path}", M::WITHIN));
+    }
+    paths
 }
 
 impl<M: FromFlags> Flags<M> {

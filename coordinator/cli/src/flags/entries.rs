@@ -295,6 +295,10 @@ impl<M: FromFlags> ListChange<M> {
     }
 
     fn matches(&self, pattern: &str, entry: &str) -> bool {
+        // The coordinator normalizes the spaces around the operator of a JSON assertion.
+        if self.flag.id() == "json" && unspaced(pattern) == unspaced(entry) {
+            return true;
+        }
         let name = self.name_of(entry);
         // The value of a secret header is unknown, so only its name can be compared.
         let is_secret = entry == format!("{name}: {MASK}");
@@ -319,6 +323,17 @@ impl<M: FromFlags> ListChange<M> {
         };
         Failure::new(exit::FAILED, message, hint)
     }
+}
+
+/// An assertion without the whitespace outside its quoted strings.
+fn unspaced(assertion: &str) -> String {
+    let mut is_quoted = false;
+    let mut text = assertion.to_owned();
+    text.retain(|c| {
+        is_quoted ^= matches!(c, '"' | '\'');
+        is_quoted || !c.is_whitespace()
+    });
+    text
 }
 
 /// Groups `DELAY=CHANNEL` entries into escalation steps, ordered by delay.
