@@ -249,7 +249,11 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
     }
     match error {
         error if error.is_nx_domain() => {
-            Failure::down(ReasonCode::DnsNxdomain, format!("{host} does not exist"))
+            let text = match alias_target(host, error) {
+                Some(target) => format!("{host} is a CNAME to {target}, which does not exist"),
+                None => format!("{host} does not exist"),
+            };
+            Failure::down(ReasonCode::DnsNxdomain, text)
         }
         NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => Failure::ours(
             ReasonCode::AgentResolver,
@@ -282,6 +286,15 @@ pub(super) fn shown(name: &Name) -> String {
     let text = name.to_ascii().to_ascii_lowercase();
     let bare = text.strip_suffix('.').filter(|bare| !bare.is_empty());
     bare.unwrap_or(&text).to_owned()
+}
+
+/// The name that a negative answer is about, if the lookup of `host` followed a CNAME to it.
+fn alias_target(host: &str, error: &NetError) -> Option<String> {
+    let NetError::Dns(DnsError::NoRecordsFound(negative)) = error else {
+        return None;
+    };
+    let name = shown(negative.query.name());
+    (!name.eq_ignore_ascii_case(host.trim_end_matches('.'))).then_some(name)
 }
 
 fn no_address(host: &str, family: IpFamily) -> Failure {

@@ -12,7 +12,7 @@ use hickory_resolver::proto::rr::Name;
 use vigilmon_common::monitor::http::IpFamily;
 
 use super::system::{Found, Names};
-use super::{Resolver, is_silence, shown};
+use super::{Resolver, shown};
 
 /// The result of a search.
 pub(super) struct Searched {
@@ -89,10 +89,9 @@ impl Resolver {
                 of_literal = found;
                 continue;
             }
-            // After a refusal or a timeout, glibc goes straight to the literal name.
-            if found.as_ref().is_err_and(is_refusal_or_timeout)
-                && candidates.back() == Some(literal)
-            {
+            // After any other error, such as a refusal or a timeout, glibc tries the literal name.
+            let is_other = |error: &NetError| !error.is_nx_domain() && !is_servfail(error);
+            if found.as_ref().is_err_and(is_other) && candidates.back() == Some(literal) {
                 candidates.rotate_right(1);
             }
             if !found.as_ref().is_err_and(NetError::is_nx_domain) {
@@ -119,10 +118,9 @@ impl Resolver {
     }
 }
 
-fn is_refusal_or_timeout(error: &NetError) -> bool {
-    is_silence(error)
-        || matches!(
-            error,
-            NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused))
-        )
+fn is_servfail(error: &NetError) -> bool {
+    matches!(
+        error,
+        NetError::Dns(DnsError::ResponseCode(ResponseCode::ServFail))
+    )
 }

@@ -20,6 +20,8 @@ enum Says {
     Addresses(Vec<IpAddr>),
     /// A response code: 2 SERVFAIL, 3 NXDOMAIN, 5 REFUSED.
     Code(u8),
+    /// A CNAME to this name, in wire format.
+    Alias(&'static [u8]),
     Nothing,
 }
 
@@ -121,6 +123,21 @@ fn respond(question: &[u8], say: &impl Fn(&str, u16) -> Says) -> Option<Vec<u8>>
             (0, all.into_iter().filter(|ip| ip.is_ipv4() == v4).collect())
         }
         Says::Code(code) => (code, Vec::new()),
+        Says::Alias(target) => {
+            let header = [0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0];
+            let length = u8::try_from(target.len()).unwrap();
+            let record = [0xc0, 12, 0, 5, 0, 1, 0, 0, 0, 60, 0, length];
+            return Some(
+                [
+                    &question[..2],
+                    &header[..],
+                    &question[12..end + 5],
+                    &record[..],
+                    target,
+                ]
+                .concat(),
+            );
+        }
         Says::Nothing => return None,
     };
     let count = u8::try_from(addresses.len()).unwrap();
@@ -528,7 +545,7 @@ async fn an_unresponsive_search_domain_leaves_time_for_the_literal_name() {
 
 #[tokio::test]
 async fn the_literal_name_is_next_after_a_refusal_but_not_after_servfail() {
-    for (code, expected) in [(5, TARGET), (2, WILDCARD)] {
+    for (code, expected) in [(5, TARGET), (4, TARGET), (2, WILDCARD)] {
         let say = move |name: &str| match name {
             "apiexample" => address(TARGET),
             "apiexampletwotest" => address(WILDCARD),
@@ -569,5 +586,18 @@ async fn a_failed_search_reports_the_name_that_was_meant() {
     assert_eq!(
         text(&short),
         "api.two.test cannot be resolved: the DNS resolver returned SERVFAIL"
+    );
+}
+
+#[tokio::test]
+async fn the_target_of_a_dangling_cname_is_named() {
+    let say = |name: &str| match name {
+        "apiexample" => Says::Alias(b"\x04gone\x04test\0"),
+        _ => Says::Code(3),
+    };
+    let failure = search("api.example", 1, say).await.unwrap_err();
+    assert_eq!(
+        text(&failure),
+        "api.example is a CNAME to gone.test, which does not exist"
     );
 }

@@ -67,7 +67,7 @@ impl ClientAuth {
         let Some(identity) = &self.identity else {
             if is_alert || seen.hint.is_empty() {
                 let fix = match self.after_redirect {
-                    true => "--client-cert is sent only to the monitor's own host",
+                    true => "--client-cert applies only to the monitor's own host",
                     false => "if it requires one, set --client-cert and --client-key",
                 };
                 seen.hint =
@@ -75,13 +75,17 @@ impl ClientAuth {
             }
             return;
         };
+        // A gRPC check loses the alert in its HTTP/2 layer, and suggests setting a certificate.
+        let has_generic_hint =
+            reason.code != ReasonCode::TlsHandshake && seen.hint.contains("--client-cert");
         if is_alert {
             "the server rejected the client certificate".clone_into(&mut reason.text);
         }
         if let Some((problem, fix)) = invalid_period(identity, SystemClock::shared().now()) {
-            reason.text = Reason::new(reason.code, format!("{problem}: {}", reason.text)).text;
+            let observed = reason.text.trim_end_matches(" because it has expired");
+            reason.text = Reason::new(reason.code, format!("{problem}: {observed}")).text;
             fix.clone_into(&mut seen.hint);
-        } else if (is_alert || seen.hint.is_empty())
+        } else if (is_alert || has_generic_hint || seen.hint.is_empty())
             && let Some(leaf) = identity.cert.first().and_then(read)
         {
             seen.hint = format!(

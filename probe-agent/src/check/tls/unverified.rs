@@ -74,6 +74,12 @@ pub(super) fn chain<'a>(
     match error {
         Error::CertExpired { not_after, .. } => chain.expired(time(*not_after)),
         Error::CertNotValidYet { not_before, .. } => chain.not_yet_valid(time(*not_before)),
+        // The validity period ends before it starts, as with `openssl x509 -days -1`.
+        Error::InvalidCertValidity => {
+            let mut periods = std::iter::once(leaf).chain(chain.cas()).map(period);
+            let empty = periods.find(|period| period.not_after < period.not_before);
+            chain.expired(empty.unwrap_or_else(|| period(leaf)).not_after)
+        }
         _ => key_size(leaf).unwrap_or_else(|| chain.untrusted(error)),
     }
 }
@@ -201,12 +207,6 @@ impl<'a> Chain<'a> {
                 "a certificate in the chain has a key that is no longer trusted",
                 "obtain a certificate from another CA",
             ),
-            Error::InvalidCertValidity => {
-                let (name, fix) =
-                    self.culprit(|one| period(one).not_after < period(one).not_before);
-                let text = format!("{name} has expired: its validity ends before it starts");
-                Failure::down(ReasonCode::TlsExpired, text).with_hint(fix)
-            }
             _ => untrusted(
                 "a certificate in the chain is malformed or uses an unsupported feature",
                 "inspect the chain with `openssl s_client -showcerts`",
@@ -281,7 +281,8 @@ impl<'a> Chain<'a> {
         };
         untrusted(
             text,
-            "use a chain that is signed with Ed25519, or with SHA-256, SHA-384 or SHA-512 and RSA, P-256, P-384 or P-521",
+            "use a chain that is signed with Ed25519, or with SHA-256, SHA-384 or SHA-512 and RSA \
+             (PKCS #1), P-256, P-384 or P-521",
         )
     }
 }
@@ -297,6 +298,7 @@ fn unsupported_algorithm(certificate: &Parsed<'_>) -> Option<&'static str> {
         "1.2.840.113549.1.1.4" => Some("MD5"),
         "1.2.840.113549.1.1.5" | "1.2.840.10045.4.1" => Some("SHA-1"),
         "1.2.840.113549.1.1.14" | "1.2.840.10045.4.3.1" => Some("SHA-224"),
+        "1.2.840.113549.1.1.10" => Some("RSA-PSS with a PSS-only key or a nonstandard salt length"),
         "1.3.101.113" => Some("Ed448"),
         _ => None,
     }

@@ -64,7 +64,10 @@ impl DnsSpec {
             (_, Some(target)) if is_empty => {
                 let otherwise = match self.server {
                     Some(_) => {
-                        "an authoritative server does not follow it into another zone".to_owned()
+                        format!(
+                            "otherwise, check that its target has the {record} record, and use a \
+                         recursive resolver if the target is in another zone"
+                        )
                     }
                     None => format!("otherwise, add the {record} record to its target"),
                 };
