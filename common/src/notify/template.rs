@@ -84,7 +84,7 @@ pub fn render_as(
 ) -> Result<Option<String>, TemplateError> {
     let mut buffer = vec![0; BODY_MAX];
     let mut room = buffer.as_mut_slice();
-    environment(Syntax::of(content_type))
+    environment(Syntax::of(content_type), source)
         .template_from_str(source)?
         .render_captured_to(Serde(values(body, message)), &mut room)?;
     let written = BODY_MAX - room.len();
@@ -96,8 +96,10 @@ pub fn render_as(
 /// produce JSON unless `content_type` specifies another format.
 pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) {
     let syntax = Syntax::of(content_type);
-    let compiles =
-        source.len() <= SOURCE_MAX && environment(syntax).template_from_str(source).is_ok();
+    let compiles = source.len() <= SOURCE_MAX
+        && environment(syntax, source)
+            .template_from_str(source)
+            .is_ok();
     if compiles && let Err(error) = names::check(source, syntax) {
         let remedy = "correct the name; labels are in data.monitor.labels";
         return problems.add("webhook.template", error.0, remedy);
@@ -158,7 +160,7 @@ fn try_samples(source: &str, content_type: Option<&str>) -> Result<(), TemplateE
     }
     let syntax = Syntax::of(content_type);
     // A syntax error does not depend on the event.
-    environment(syntax).template_from_str(source)?;
+    environment(syntax, source).template_from_str(source)?;
     for body in samples::all() {
         let failed =
             |why: String| TemplateError(format!("cannot render event {}: {why}", body.event));
@@ -191,11 +193,11 @@ fn values(body: &Body, message: &Message) -> serde_json::Value {
     values
 }
 
-fn environment<'a>(syntax: Syntax) -> Environment<'a> {
+fn environment<'a>(syntax: Syntax, source: &str) -> Environment<'a> {
     let mut environment = Environment::new();
     environment.set_fuel(Some(FUEL));
     environment.set_undefined_behavior(UndefinedBehavior::Chainable);
-    syntax.install(&mut environment);
+    syntax.install(&mut environment, source);
     environment
 }
 

@@ -39,7 +39,7 @@ impl Syntax {
     }
 
     /// Adds the escaping filters and the formatter for this syntax.
-    pub(super) fn install(self, environment: &mut Environment<'_>) {
+    pub(super) fn install(self, environment: &mut Environment<'_>, source: &str) {
         environment.set_auto_escape_callback(|_| AutoEscape::Json);
         environment.add_filter("urlencode", move |value: &Value| {
             self.escaped(urlencode(value))
@@ -50,7 +50,8 @@ impl Syntax {
                 self.escape(state, value)
             });
         }
-        if matches!(self, Self::Form | Self::Xml) {
+        // Receivers do not decode entities in a CDATA section.
+        if self == Self::Form || self == Self::Xml && !source.contains("<![CDATA[") {
             environment.set_formatter(move |out, state, value| {
                 if value.is_safe() || *state.auto_escape() != AutoEscape::Json {
                     return escape_formatter(out, state, value);

@@ -17,7 +17,7 @@ const LABELS: &str = "data.monitor.labels";
 
 /// Ignores rendering errors, which are checked separately.
 pub(super) fn check(source: &str, syntax: Syntax) -> Result<(), TemplateError> {
-    let environment = environment(syntax);
+    let environment = environment(syntax, source);
     let template = environment.template_from_str(source)?;
     let missed = Arc::default();
     let mut schema = Json::Null;

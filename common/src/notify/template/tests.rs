@@ -118,6 +118,7 @@ fn values_are_escaped_for_the_content_type() {
     let xml = "&lt;a b=&#39;c&#39;&gt;&quot;&amp;\u{fffd}\n";
     for (content_type, source, expected) in [
         (XML, "{{ title | e }}", xml),
+        (XML, "<![CDATA[{{ title[:2] }}]]>", "<![CDATA[\"<a\"]]>"),
         (Some("text/html"), "{{ title | escape }}", xml),
         (TEXT, "{{ title | xml }}", xml),
         (TEXT, "{{ title | escape }}", "<a b='c'>\"&\u{fffd}\n"),
