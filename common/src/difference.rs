@@ -6,6 +6,8 @@ pub struct Field {
     name: &'static str,
     value: String,
     shown: String,
+    /// The secrets within the value, by name.
+    secrets: Vec<(String, String)>,
 }
 
 impl Field {
@@ -16,6 +18,7 @@ impl Field {
             name,
             shown: value.clone(),
             value,
+            secrets: Vec::new(),
         }
     }
 
@@ -25,7 +28,24 @@ impl Field {
             name,
             value: value.into(),
             shown: shown.into(),
+            secrets: Vec::new(),
         }
+    }
+
+    /// Declares the named secrets in a value that also has visible parts. A change of one of them is
+    /// then reported even if a visible part changes too.
+    #[must_use]
+    pub fn with_secrets(self, secrets: impl IntoIterator<Item = (String, String)>) -> Self {
+        Self {
+            secrets: secrets.into_iter().collect(),
+            ..self
+        }
+    }
+
+    fn replaces_secret_of(&self, old: &Self) -> bool {
+        let has_name = |name: &String| old.secrets.iter().any(|(other, _)| other == name);
+        let mut secrets = self.secrets.iter();
+        secrets.any(|secret| has_name(&secret.0) && !old.secrets.contains(secret))
     }
 }
 
@@ -49,6 +69,7 @@ pub fn difference(before: &[Field], after: &[Field]) -> Vec<Change> {
     names.extend(before.iter().map(|f| f.name));
     let mut seen = Vec::new();
     let mut changes = Vec::new();
+    let mut hides_secret = false;
     for name in names {
         if seen.contains(&name) {
             continue;
@@ -57,12 +78,20 @@ pub fn difference(before: &[Field], after: &[Field]) -> Vec<Change> {
         let was = named(before, name).unwrap_or_else(|| absent(name));
         let is = named(after, name).unwrap_or_else(|| absent(name));
         if was.value != is.value {
+            hides_secret |= was.shown != is.shown && is.replaces_secret_of(&was);
             changes.push(Change {
                 field: name,
                 from: was.shown,
                 to: is.shown,
             });
         }
+    }
+    if hides_secret {
+        changes.push(Change {
+            field: "secret",
+            from: "…".to_owned(),
+            to: "…".to_owned(),
+        });
     }
     changes
 }

@@ -75,4 +75,39 @@ mod tests {
         assert!(said.contains("30s") && said.contains("1m"), "{said}");
         assert!(!said.contains("hunter"), "{said}");
     }
+
+    #[test]
+    fn a_visible_change_does_not_hide_a_changed_secret_in_the_same_field() {
+        let of = |path: &str, accept: &str, key: &str, token: &str| {
+            let http = HttpDraft {
+                url: Some(format!("https://example.com/{path}?key={key}")),
+                header: Some(vec![
+                    format!("Accept: {accept}"),
+                    format!("X-Token: {token}"),
+                ]),
+                ..HttpDraft::default()
+            };
+            let draft = MonitorDraft {
+                name: Some("api".to_owned()),
+                kind: Some(http.into()),
+                regions: Some(vec!["us-east".to_owned()]),
+                ..MonitorDraft::default()
+            };
+            fields(&draft.check(&Known::default()).unwrap(), &|id| {
+                id.to_string()
+            })
+        };
+        let before = of("a", "a", "hunter1", "hunter1");
+        for (after, expected) in [
+            (of("b", "b", "hunter1", "hunter1"), "http.url http.header"),
+            (of("a", "a", "hunter2", "hunter2"), "http.url http.header"),
+            (of("b", "a", "hunter2", "hunter1"), "http.url secret"),
+            (of("a", "b", "hunter1", "hunter2"), "http.header secret"),
+        ] {
+            let changes = difference(&before, &after);
+            let names: Vec<_> = changes.iter().map(|change| change.field).collect();
+            assert_eq!(names.join(" "), expected);
+            assert!(!format!("{changes:?}").contains("hunter"));
+        }
+    }
 }

@@ -157,6 +157,27 @@ impl ChannelKind {
         }
     }
 
+    /// The encrypted values. An unchanged secret keeps its ciphertext, so they can be compared.
+    #[must_use]
+    pub fn secrets(&self) -> Vec<&Sealed> {
+        let (mut secrets, values) = match self {
+            Self::Webhook {
+                url,
+                secret,
+                template,
+                headers,
+                ..
+            } => ([url, secret].into_iter().chain(template).collect(), headers),
+            Self::Post { settings, .. } => (Vec::new(), settings),
+            Self::Email { .. } | Self::Inbox => return Vec::new(),
+        };
+        secrets.extend(values.values().filter_map(|value| match value {
+            StoredValue::Secret(sealed) => Some(sealed),
+            StoredValue::Plain(_) => None,
+        }));
+        secrets
+    }
+
     /// Whether people are disturbed by each message, so that a storm is summed up for them.
     #[must_use]
     pub const fn takes_digests(&self) -> bool {

@@ -245,13 +245,16 @@ impl Check for HttpSpec {
         let basic = basic.map(|basic| format!("{}:{}", basic.user, basic.password.expose()));
         let connect_to = self.connect_to.map(|to| to.to_string());
         let mut fields = vec![
-            Field::secret("http.url", self.url.as_str(), redact::url(&self.url)),
+            Field::secret("http.url", self.url.as_str(), redact::url(&self.url))
+                .with_secrets(self.url.query_pairs().into_owned()),
             Field::new("http.method", self.method.as_str()),
             Field::secret(
                 "http.header",
                 joined(", ", headers().map(|h| line(&h.name, &h.value))),
                 joined(", ", headers().map(|h| format!("{h:?}"))),
-            ),
+            )
+            // A header that is not secret includes its value in its `Debug` text.
+            .with_secrets(headers().map(|h| (format!("{h:?}"), line(&h.name, &h.value)))),
             Field::new("http.body", self.body.clone().unwrap_or_default()),
             Field::new("http.expect_status", self.expect_status.to_string()),
             Field::new("http.contains", self.contains.join(", ")),

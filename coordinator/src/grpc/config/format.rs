@@ -62,8 +62,10 @@ impl ChangeList {
         }
         for save in &plan.channels {
             let mut changes = self.changes(save, Self::channel);
-            if save.former.is_some() && changes.is_empty() {
-                // What is not shown is what differs.
+            let changes_secret = save.former.as_ref().is_some_and(|former| {
+                changes.is_empty() || former.kind.secrets() != save.now.kind.secrets()
+            });
+            if changes_secret {
                 changes.push(v1::ConfigChange {
                     field: "secret".to_owned(),
                     from: HIDDEN.to_owned(),

@@ -332,3 +332,45 @@ async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
     }
     scene.stop().await;
 }
+
+#[tokio::test]
+async fn a_changed_channel_secret_is_listed_next_to_other_changes() {
+    let scene = Scene::start().await;
+    let mut client = client(&scene);
+    let with = |zone: &str, [path, template, token, accept]: [&str; 4]| {
+        let header = |name: &str, value: &str| v1::Header {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        };
+        let webhook = v1::WebhookChannel {
+            url: format!("https://example.com/{path}"),
+            template: format!(r#"{{"{template}": {{{{ text }}}}}}"#),
+            headers: vec![header("X-Token", token), header("Accept", accept)],
+            ..Default::default()
+        };
+        let channel = v1::Channel {
+            name: "hook".to_owned(),
+            time_zone: zone.to_owned(),
+            kind: Some(v1::channel::Kind::Webhook(webhook)),
+            ..Default::default()
+        };
+        v1::Configuration {
+            channels: vec![channel],
+            ..Default::default()
+        }
+    };
+    client.apply(apply(with("", ["a"; 4]))).await.unwrap();
+    for (values, expected) in [
+        (["a", "a", "a", "a"], "tz"),
+        (["b", "a", "a", "a"], "tz secret"),
+        (["a", "b", "a", "a"], "tz secret"),
+        (["a", "a", "b", "a"], "tz secret"),
+        (["a", "a", "a", "b"], "settings tz"),
+    ] {
+        let planned = client.plan(plan(with("Asia/Tokyo", values))).await.unwrap();
+        let changes = &planned.get_ref().steps[0].changes;
+        let fields: Vec<_> = changes.iter().map(|it| it.field.as_str()).collect();
+        assert_eq!(fields.join(" "), expected, "{values:?}");
+    }
+    scene.stop().await;
+}
