@@ -30,11 +30,13 @@ mod empty;
 mod entries;
 mod errors;
 mod help;
+mod joined_labels;
 mod removed;
 
 pub(crate) use edit::Edited;
 pub(crate) use empty::non_empty;
 pub(crate) use errors::FlagErrors;
+pub(crate) use joined_labels::joined_label_warnings;
 
 /// Longest body file.
 const BODY_MAX: usize = 1024 * 1024;

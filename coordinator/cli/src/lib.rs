@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use clap::{Arg, CommandFactory, Parser};
+use clap::{Arg, CommandFactory, FromArgMatches, Parser};
 use vigilmon_common::text::Lookalike;
 
 use crate::failure::exit;
@@ -111,7 +111,11 @@ fn hint_lookalike(said: &str) {
 /// The whole program, from its arguments to its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = Arguments::try_parse().unwrap_or_else(|error| {
+    let parsed = Arguments::command().try_get_matches().and_then(|matches| {
+        let arguments = Arguments::from_arg_matches(&matches)?;
+        Ok((arguments, flags::joined_label_warnings(&matches)))
+    });
+    let (arguments, warnings) = parsed.unwrap_or_else(|error| {
         let error = refused(error);
         if error.use_stderr() {
             let _ = error.print();
@@ -122,6 +126,9 @@ pub fn main() -> ExitCode {
     });
     if arguments.no_color {
         anstream::ColorChoice::Never.write_global();
+    }
+    for line in &warnings {
+        output::note(line);
     }
     match commands::run(&arguments.command, &arguments.context, arguments.output) {
         Ok(code) => ExitCode::from(code),
