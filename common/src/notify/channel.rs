@@ -74,6 +74,33 @@ impl Channel {
         if service.opens_alert.is_none() || self.kind == *new {
             return None;
         }
+        let incidents = self.notified_incidents(incidents)?;
+        Some(format!(
+            "{title} was notified of {incidents} with the previous settings, and a different \
+             key or destination cannot resolve existing alerts; resolve them manually in {title}",
+            title = service.title,
+        ))
+    }
+
+    /// Returns a warning if removing this channel would lose the resolution of open incidents.
+    #[must_use]
+    pub fn removal_warning<'a>(
+        &self,
+        incidents: impl IntoIterator<Item = &'a Incident>,
+    ) -> Option<String> {
+        let incidents = self.notified_incidents(incidents)?;
+        Some(format!(
+            "channel {} was notified of {incidents} and will not receive the resolution; inform its \
+             recipients, or resolve its alerts manually",
+            self.name
+        ))
+    }
+
+    /// The open incidents that this channel was notified of, such as `2 open incidents (api, db)`.
+    fn notified_incidents<'a>(
+        &self,
+        incidents: impl IntoIterator<Item = &'a Incident>,
+    ) -> Option<String> {
         let has_alert = |incident: &&Incident| {
             let mut notified = incident.told.iter();
             incident.is_open() && notified.any(|it| it.channel == self.id && it.opened)
@@ -92,10 +119,8 @@ impl Channel {
             listed += &format!(" and {} more", names.len() - LISTED_MAX);
         }
         Some(format!(
-            "{title} was notified of {} ({listed}) with the previous settings, and a different \
-             key or destination cannot resolve existing alerts; resolve them manually in {title}",
-            counted(names.len(), "open incident"),
-            title = service.title,
+            "{} ({listed})",
+            counted(names.len(), "open incident")
         ))
     }
 }

@@ -122,17 +122,25 @@ impl ConfigService for Api {
         let caller = Caller::reader(&request)?;
         let request = request.into_inner();
         caller.project(&request.project)?;
+        let open = self.engine.incidents(true);
+        let mut warnings = Vec::new();
         let directory = self.engine.directory().read();
         let edit = match (
             directory.find_watched(&request.id),
             directory.channel(&request.id),
         ) {
             (Some(watched), _) => Edit::Remove([watched].into()),
-            (None, Some(channel)) => Edit::RemoveChannel(channel.id),
+            (None, Some(channel)) => {
+                warnings.extend(channel.removal_warning(open.iter().map(|incident| &**incident)));
+                Edit::RemoveChannel(channel.id)
+            }
             (None, None) => return Err(error::not_found(Object::Monitor, &request.id)),
         };
         let notes = directory.follow(&edit, self.engine.clock().now()).notes;
-        Ok(Response::new(v1::PreviewRemovalResponse { notes }))
+        Ok(Response::new(v1::PreviewRemovalResponse {
+            notes,
+            warnings,
+        }))
     }
 
     type ExportStream = BoxStream<'static, Result<v1::Configuration, Status>>;

@@ -3,10 +3,11 @@
 use serde_json::Value;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::scene::SOON;
+use crate::scene::{HOOK, SOON, Scene};
 use crate::visit::{Visit, value};
 
 #[test]
@@ -118,4 +119,18 @@ fn the_hint_for_a_private_ca_leads_to_a_trusted_connection() {
         let error = test(options);
         assert!(error.contains("not valid HTTP"), "{error}");
     }
+}
+
+#[test]
+fn removing_a_channel_lists_the_open_incidents_that_it_was_notified_of() {
+    let (scene, target) = (Scene::start(), Target::start());
+    scene.watch("shop", &target.url(), &[]);
+    target.behave(Behaviour::status(503));
+    scene.wait_for("incident.opened", "shop");
+    let removed = scene.cli.run(&["channel", "remove", HOOK]);
+    let warning = format!("warning: channel {HOOK} was notified of 1 open incident (shop)");
+    assert!(
+        removed.code == 0 && removed.err.contains(&warning),
+        "{removed:#?}"
+    );
 }

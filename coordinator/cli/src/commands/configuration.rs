@@ -446,6 +446,9 @@ pub(super) async fn with_removal_notes<T>(
     let removed = removal.await?;
     if let Ok(preview) = preview {
         print_notes(&preview.get_ref().notes);
+        for warning in &preview.get_ref().warnings {
+            output::note(&format!("warning: {warning}"));
+        }
     }
     Ok(removed)
 }
