@@ -8,6 +8,7 @@ use std::any::Any;
 use std::collections::HashMap;
 use std::marker::PhantomData;
 use std::path::Path;
+use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, Resettable, Str};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
@@ -112,7 +113,11 @@ impl<M: FromFlags> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
         let is_edit = command.get_name() == "edit";
         command.args(flags::<M>().flat_map(|(key, flag)| {
-            let mut args = vec![arg(key, flag).help(help::text(key, flag, is_edit))];
+            let mut main = arg(key, flag).help(help::text(key, flag, is_edit));
+            if is_edit && matches!(key.value, ValueType::Duration(_) | ValueType::Durations(_)) {
+                main = main.value_parser(duration_or_empty);
+            }
+            let mut args = vec![main];
             if is_edit && entries::list_path(key).is_some() {
                 args.extend(entries::args(key, flag));
             }
@@ -198,9 +203,9 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
     match &key.value {
         // PEM may be pasted: it begins with `-`, and what clap takes for a wrong flag it prints.
         ValueType::Certificates(_) | ValueType::PrivateKey(_) => arg.allow_hyphen_values(true),
-        ValueType::Duration(_) => arg.value_parser(duration::parse),
+        ValueType::Duration(_) => arg.value_parser(|text: &str| duration::parse(text).map(Some)),
         ValueType::Durations(_) => arg
-            .value_parser(duration::parse)
+            .value_parser(|text: &str| duration::parse(text).map(Some))
             .value_delimiter(',')
             .action(ArgAction::Append),
         ValueType::Count(_) => arg.value_parser(value_parser!(u32)),
@@ -235,6 +240,13 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         | ValueType::Map(_)
         | ValueType::Kind(..) => arg,
     }
+}
+
+/// A clap value parser for `edit`, where an empty string clears the setting.
+fn duration_or_empty(text: &str) -> Result<Option<Duration>, duration::InvalidDuration> {
+    (!text.is_empty())
+        .then(|| duration::parse(text))
+        .transpose()
 }
 
 /// An empty message of this kind, by its name; `None` where this version does not know it.
@@ -350,9 +362,16 @@ impl<M: FromFlags> Flags<M> {
             ValueType::Words(words, field) => {
                 parsed.set(field, each(&all(), |text| word(name, words, text)));
             }
-            ValueType::Duration(field) => parsed.set(field, Ok(convert::duration(self.one(id)))),
+            ValueType::Duration(field) => match self.one::<Option<Duration>>(id) {
+                Some(span) => parsed.set(field, Ok(convert::duration(span))),
+                None => parsed.mask.push(format!("{}{}", M::WITHIN, field.path)),
+            },
             ValueType::Durations(field) => {
-                let spans = self.all(id).into_iter().map(convert::duration);
+                let spans = self
+                    .all::<Option<Duration>>(id)
+                    .into_iter()
+                    .flatten()
+                    .map(convert::duration);
                 parsed.set(field, Ok(spans.collect()));
             }
             ValueType::Count(field) => parsed.set(field, Ok(self.one(id))),

@@ -208,3 +208,29 @@ fn labels_that_are_joined_by_a_comma_cause_a_warning() {
     let err = run(&cli, "heartbeat edit job --add-label z=1,2", 0).err;
     assert!(!err.contains("one label"), "{err}");
 }
+
+#[test]
+fn an_empty_string_clears_durations_and_replaced_status_codes_are_printed() {
+    let (up, target) = (Up::start(&Options::new()), Target::start());
+    let (cli, url) = (up.cli(), target.url());
+    let settings = "--cert-warn 60d --degraded-latency 1s --max-latency 2s --every 5m";
+    for line in [
+        &format!("monitor add web --http {url} {settings} --expect-status 200,404"),
+        &format!("channel add one --slack {url}"),
+        "route add all --to one --remind 1h",
+    ] {
+        run(&cli, line, 0);
+    }
+    for setting in [
+        "--cert-warn 60d",
+        "--degraded-latency 1s",
+        "--max-latency 2s",
+    ] {
+        let (flag, _) = setting.split_once(' ').unwrap();
+        assert_removes(&cli, &format!("monitor edit web {flag} ''"), &[setting]);
+    }
+    assert_removes(&cli, "monitor edit web --every ''", &["--every 5m"]);
+    assert_removes(&cli, "route edit all --remind ''", &["--remind 1h"]);
+    let edit = "monitor edit web --expect-status 200,301";
+    assert_removes(&cli, edit, &["--expect-status 404"]);
+}

@@ -251,13 +251,16 @@ impl<M: FromFlags> ListChange<M> {
     /// Appends new entries. One that has the name of an existing entry takes its place.
     fn add_to(&self, entries: &mut Vec<String>) {
         let replaces = !matches!(self.key.value, ValueType::Steps(_));
-        for added in &self.add {
+        let add: Vec<String> = self
+            .add
+            .iter()
+            .map(|added| self.completed(added, entries))
+            .collect();
+        for added in &add {
             let name = self.name_of(added);
             let has_name = |entry: &String| is_same(self.name_of(entry), name);
-            // A bare name does not reset the group or public name of a status page entry.
             let is_present = |entry: &String| entry == added || (name == added && has_name(entry));
-            let is_outdated =
-                |entry: &String| replaces && has_name(entry) && !self.add.contains(entry);
+            let is_outdated = |entry: &String| replaces && has_name(entry) && !add.contains(entry);
             if entries.iter().any(is_present) {
                 continue;
             }
@@ -265,6 +268,26 @@ impl<M: FromFlags> ListChange<M> {
             entries.retain(|entry| !is_outdated(entry));
             entries.insert(position.unwrap_or(entries.len()), added.clone());
         }
+    }
+
+    /// A status page entry with the group and the public name of the existing one, where it omits them.
+    fn completed(&self, added: &str, entries: &[String]) -> String {
+        let new = EntryParts::of(added);
+        let old = entries
+            .iter()
+            .map(|entry| EntryParts::of(entry))
+            .find(|old| is_same(old.name, new.name));
+        let (ValueType::Names(_), Some(old)) = (&self.key.value, old) else {
+            return added.to_owned();
+        };
+        let group = new.group.or(old.group).map(|group| format!("{group}/"));
+        let public = new.public.or(old.public).map(|public| format!("={public}"));
+        [
+            &group.unwrap_or_default(),
+            old.name,
+            &public.unwrap_or_default(),
+        ]
+        .concat()
     }
 
     fn write(&self, mut entries: Vec<String>, update: &mut M) -> Result<(), Failure> {

@@ -43,6 +43,19 @@ impl<M: FromFlags> Flags<M> {
                 {
                     let setting = setting(old_key, flag, &old_texts.concat());
                     lines.push(format!("removed {setting}{cause}"));
+                } else if has_value
+                    && matches!(old_key.value, ValueType::Joined(_))
+                    && !is_default(old_key, before)
+                {
+                    let split = |texts: &[String]| -> Vec<String> {
+                        texts.concat().split(',').map(str::to_owned).collect()
+                    };
+                    let removed = difference(split(&old_texts), &split(&new_texts));
+                    lines.extend(
+                        removed
+                            .iter()
+                            .map(|entry| format!("removed {name} {}", quoted(entry))),
+                    );
                 }
                 continue;
             }

@@ -167,3 +167,15 @@ async fn an_edit_is_computed_again_after_a_conflict() {
     let edited = flags.save(parsed, Clone::clone, get, update).await.unwrap();
     assert_eq!(edited.saved.to, ["a", "b", "c"]);
 }
+
+#[test]
+fn a_status_page_entry_keeps_the_parts_that_are_not_specified() {
+    for (line, expected) in [
+        ("--add-monitors m=New", ["Core/m=New", "db"]),
+        ("--add-monitors Web/m", ["Web/m=CI", "db"]),
+        ("--remove-monitors m --add-monitors m=New", ["db", "m=New"]),
+    ] {
+        let page = edited::<v1::StatusPage>("--monitors Core/m=CI,db", line);
+        assert_eq!(page.unwrap().monitors, expected, "{line}");
+    }
+}
