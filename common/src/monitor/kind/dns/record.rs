@@ -152,6 +152,14 @@ impl Data {
             fields: parts.iter().zip(fields).map(plain).collect(),
         }
     }
+
+    /// The CA of a CAA record, without the parameters that may follow it (RFC 8659, section 4.2).
+    fn issuer(&self) -> Option<&str> {
+        match &self.fields[..] {
+            [_, tag, value] if tag.starts_with("issue") => value.split(';').next().map(str::trim),
+            _ => None,
+        }
+    }
 }
 
 impl fmt::Display for Data {
@@ -196,7 +204,13 @@ impl Answer {
     pub fn is_met_by(&self, data: &Data) -> bool {
         let (_, telling) = self.record.parts();
         match &self.fields[..] {
-            [alone] => data.fields.get(telling) == Some(alone),
+            [alone] => {
+                data.fields.get(telling) == Some(alone)
+                    || (self.record == Record::Caa
+                        && data
+                            .issuer()
+                            .is_some_and(|ca| ca.eq_ignore_ascii_case(alone)))
+            }
             whole => data.fields == whole,
         }
     }
@@ -447,5 +461,22 @@ mod tests {
                 .iter()
                 .all(|one| refused.allowed.contains(one.as_str()))
         );
+    }
+
+    #[test]
+    fn a_ca_alone_matches_a_caa_record_with_parameters() {
+        for (tag, value, written, matches) in [
+            ("issue", "ca.test; accounturi=x", "ca.test", true),
+            ("issuewild", " CA.test ;a=b", "ca.test", true),
+            ("issue", "ca.test; a=b", "ca.test; a=b", true),
+            ("issue", "ca.test; a=b", "ca.test; a=c", false),
+            ("issue", "ca.test; a=b", "0 issue \"ca.test\"", false),
+            ("issue", "ca.test.example; a=ca.test", "ca.test", false),
+            ("iodef", "ca.test; a=b", "ca.test", false),
+        ] {
+            let answer = Answer::parse(Record::Caa, written).unwrap();
+            let record = data(Record::Caa, &["0", tag, value]);
+            assert_eq!(answer.is_met_by(&record), matches, "{value}, {written}");
+        }
     }
 }
