@@ -118,7 +118,7 @@ pub struct Flags {
     /// itself [default: false]
     #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_PROXY_REMOTE_DNS")]
     pub proxy_remote_dns: Option<bool>,
-    /// PEM file with additional CA certificates to trust for notification channels other than email
+    /// PEM file with additional CA certificates to trust for HTTP channels and the alive URL
     #[arg(long, value_name = "FILE", env = "VIGILMON_CHANNEL_CA_FILE")]
     pub channel_ca_file: Option<PathBuf>,
     /// SMTP server URL, such as smtp://host:25?tls=none or smtps://user:password@host

@@ -222,6 +222,12 @@ impl Directory {
         missing.map(ToString::to_string).collect()
     }
 
+    /// Whether a monitor matcher is empty or includes a monitor or heartbeat that exists.
+    #[must_use]
+    pub fn can_match(&self, matcher: &[Name]) -> bool {
+        matcher.is_empty() || matcher.iter().any(|name| self.is_watched(name))
+    }
+
     fn is_watched(&self, name: &Name) -> bool {
         self.taken(name, None).is_some()
     }

@@ -303,3 +303,26 @@ fn doctor_and_the_dashboard_show_active_silences() {
     scene.cli.ok(&words("maintenance remove forgotten"));
     assert!(!visit.look("/").body.contains("Silenced"));
 }
+
+#[test]
+fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
+    let scene = Scene::start();
+    let add = "heartbeat add orders --every 1h";
+    for line in [
+        add,
+        "maintenance add racks --monitor orders --for 1h",
+        &format!("route add sales --monitor orders --to {HOOK}"),
+        "heartbeat remove orders",
+    ] {
+        scene.cli.ok(&words(line));
+    }
+    let reported = || {
+        let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
+        ["route sales matches nothing", "holds notifications"].map(|text| doctor.contains(text))
+    };
+    assert_eq!(reported(), [true, false]);
+    let overview = Visit::begin(&scene.up, "viewer").look("/").body;
+    assert!(!overview.contains("Silenced"), "{overview}");
+    scene.cli.ok(&words(add));
+    assert_eq!(reported(), [false, true]);
+}

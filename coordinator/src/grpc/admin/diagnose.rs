@@ -11,7 +11,7 @@ use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::incident::{Incident, Subject};
-use vigilmon_common::name::Region;
+use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Row, RowState};
 use vigilmon_common::outcome::{Reason, ReasonCode};
@@ -56,9 +56,14 @@ impl Api {
             found.extend(channels(&directory, &outbox));
             found.extend(links(&directory, &self.public_url));
             found.extend(status_pages(&directory));
+            found.extend(routes(&directory));
         }
         found.extend(alarms(&self.engine.configuration()));
-        found.extend(silences(&self.engine.routing(), now));
+        found.extend(silences(
+            &self.engine.routing(),
+            &self.engine.directory().read(),
+            now,
+        ));
         found.extend(mail(self.surroundings.mail().await));
         found.extend(coordinators(&self.surroundings).await?);
         let stores = self.engine.stores();
@@ -385,10 +390,28 @@ fn alarms(configuration: &Configuration) -> Vec<Finding> {
     or_well("alarms", found, well)
 }
 
-/// Active silences and maintenance windows.
-fn silences(routing: &Routing, now: Time) -> Vec<Finding> {
+/// Routes whose monitors and heartbeats were all removed.
+fn routes(directory: &Directory) -> Vec<Finding> {
+    let all = directory.routes().values();
+    let found = all
+        .filter(|route| !directory.can_match(&route.monitors))
+        .map(|route| {
+            let removed = abbreviated(route.monitors.iter().map(Name::as_str));
+            let text = format!(
+                "route {} matches nothing after the removal of {removed}",
+                route.name
+            );
+            let remedy = "specify other monitors with `vigilmon route edit`, or remove the route";
+            finding("routes", FindingLevel::Warn, text, remedy)
+        });
+    found.take(FINDINGS_MAX).collect()
+}
+
+/// Active silences and maintenance windows, except those whose monitors were all removed.
+fn silences(routing: &Routing, directory: &Directory, now: Time) -> Vec<Finding> {
     let found = silence::active(routing, now)
         .into_iter()
+        .filter(|(silence, _)| directory.can_match(&silence.monitors))
         .map(|(silence, until)| {
             let until = until.to_rfc3339();
             let until = until.get(..16).unwrap_or(&until).replace('T', " ");

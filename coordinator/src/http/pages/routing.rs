@@ -96,9 +96,10 @@ pub(super) async fn page(
     };
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
+    let silences = Silences::active(engine, None);
     let directory = engine.directory().read();
     let page = RoutingPage {
-        silences: Silences::active(engine, None),
+        silences,
         frame,
         rows: routes
             .into_iter()

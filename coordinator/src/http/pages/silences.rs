@@ -27,12 +27,16 @@ pub(super) struct Banner {
 }
 
 impl Silences {
-    /// All active silences, or those that match one monitor or heartbeat.
+    /// All active silences, or those that match one monitor or heartbeat. Without `of`, the
+    /// caller must not hold the directory lock.
     pub(super) fn active(engine: &Handle, of: Option<Watched<'_>>) -> Self {
         let routing = engine.routing();
         let mut active = silence::active(&routing, engine.clock().now());
         if let Some(one) = of {
             active.retain(|(silence, _)| concerns(silence, one.name, one.labels, one.severity));
+        } else {
+            let directory = engine.directory().read();
+            active.retain(|(silence, _)| directory.can_match(&silence.monitors));
         }
         let listed = active
             .iter()
