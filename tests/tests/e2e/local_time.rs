@@ -111,3 +111,22 @@ fn uptime_and_cron_schedules_use_utc_unless_a_zone_is_specified() {
             .is_empty()
     );
 }
+
+#[test]
+fn uptime_errors_use_the_requested_time_zone() {
+    let up = Up::start(&Options::new());
+    for (period, expected) in [
+        (
+            "--since 2099-12-26",
+            "2099-12-26 00:00:00 EST is in the future",
+        ),
+        (
+            "--since 2020-07-02 --until 2020-07-01",
+            "2020-07-02 00:00:00 EDT is not before the end time 2020-07-01 00:00:00 EDT",
+        ),
+    ] {
+        let line = format!("uptime {period} --tz America/New_York");
+        let error = up.cli().run(&line.split(' ').collect::<Vec<_>>()).err;
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -4,6 +4,7 @@ use clap::Args;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
+use vigilmon_common::time::Time;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
@@ -72,12 +73,12 @@ fn time_zone(name: Option<&str>) -> Result<TimeZone, Failure> {
 /// Does it; the exit code.
 pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> Result<u8, Failure> {
     let zone = time_zone(args.tz.as_deref())?;
-    let time = |moment: Option<Moment>| moment.map(|moment| timestamp(moment.time(&zone)));
+    let [since, until] = [args.since, args.until].map(|moment| Some(moment?.time(&zone)));
     let wanted = v1::GetUptimeRequest {
         project: client.project.clone(),
         refs: args.names.clone(),
-        since: time(args.since),
-        until: time(args.until),
+        since: since.map(timestamp),
+        until: until.map(timestamp),
         page_size: i32::MAX,
         page_token: String::new(),
     };
@@ -89,7 +90,8 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
         let page = client.results().get_uptime(request).await?.into_inner();
         Ok((page.uptimes, page.next_page_token))
     })
-    .await?;
+    .await
+    .map_err(|failure| in_zone(failure, [since, until], &zone))?;
     let values = || all.iter().map(to_json).collect::<Vec<Value>>();
     match output.format() {
         None => output::csv(&FIELDS, &values()),
@@ -117,6 +119,23 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
         );
     }
     Ok(exit::DONE)
+}
+
+/// Converts the requested times, which the coordinator's errors quote in UTC, to `zone`.
+fn in_zone(mut failure: Failure, times: [Option<Time>; 2], zone: &TimeZone) -> Failure {
+    for time in times.into_iter().flatten() {
+        let Ok(at) = time.to_rfc3339().parse::<Timestamp>() else {
+            continue;
+        };
+        let local = at
+            .to_zoned(zone.clone())
+            .strftime("%Y-%m-%d %H:%M:%S %Z")
+            .to_string();
+        for message in &mut failure.messages {
+            *message = message.replace(&time.to_string(), &local);
+        }
+    }
+    failure
 }
 
 fn to_json(uptime: &v1::Uptime) -> Value {
@@ -192,8 +211,6 @@ pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
-
-    use vigilmon_common::time::Time;
 
     use super::*;
 
