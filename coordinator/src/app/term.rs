@@ -190,7 +190,14 @@ impl Term {
             .set_role(Role::Leader(Arc::new(services)));
         if let Some(alive) = process.options.alive.clone() {
             let proxy = process.options.proxy.clone();
-            let run = super::alive::run(alive, proxy, engine.clone(), self.streams.stop_token());
+            let authorities = process.options.channel_authorities.clone();
+            let run = super::alive::run(
+                alive,
+                proxy,
+                authorities,
+                engine.clone(),
+                self.streams.stop_token(),
+            );
             self.streams.spawn("alive URL", Policy::Critical, run);
         }
         let reporter = engine.clone();

@@ -23,4 +23,5 @@ mod worker;
 
 pub use attempt::Senders;
 pub use mailbox::{Mailbox, Sender, Waiting, channel};
+pub(crate) use post::{failure::of_request as request_failure, trust::client_config};
 pub use worker::{Channels, Options, Worker};

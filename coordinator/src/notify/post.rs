@@ -20,8 +20,8 @@ use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Stopwatch;
 
-mod failure;
-mod trust;
+pub(super) mod failure;
+pub(super) mod trust;
 mod tunnel;
 
 use failure::{LookupError, denied_failure};

@@ -6,6 +6,7 @@ use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
 
 use crate::scene::{HOOK, SOON, Scene};
 use crate::visit::{Visit, value};
@@ -133,4 +134,25 @@ fn removing_a_channel_lists_the_open_incidents_that_it_was_notified_of() {
         removed.code == 0 && removed.err.contains(&warning),
         "{removed:#?}"
     );
+}
+
+#[test]
+fn the_alive_url_uses_the_ca_file_and_the_error_messages_of_channels() {
+    let (directory, ca) = (tempfile::tempdir().unwrap(), Authority::new());
+    let server = TlsServer::start(&ca.issue(directory.path(), |params| {
+        params
+            .distinguished_name
+            .push(rcgen::DnType::CommonName, "watcher");
+    }));
+    let ca_file = directory.path().join("ca.pem");
+    std::fs::write(&ca_file, ca.pem()).unwrap();
+    let url = format!("https://127.0.0.1:{}/hunter2", server.port());
+    let alive = || Options::coordinator().args(&["--alive-url", &url, "--alive-every", "1s"]);
+    let trusting = alive().args(&["--channel-ca-file", ca_file.to_str().unwrap()]);
+    // The server does not speak HTTP, so the second error shows that the handshake succeeded.
+    for (options, error) in [(alive(), "is not trusted"), (trusting, "not valid HTTP")] {
+        let mut up = Up::start(&options);
+        wait::until_true(error, SOON, || up.process().log().contains(error));
+        assert!(!up.process().log().contains("hunter2"));
+    }
 }

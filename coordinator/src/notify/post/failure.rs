@@ -23,7 +23,7 @@ pub(super) enum LookupError {
 }
 
 /// The failure of a request, as `what failed: cause; remedy`.
-pub(super) fn of_request(error: &(dyn Error + 'static), proxy: Option<&Proxy>) -> Failure {
+pub(crate) fn of_request(error: &(dyn Error + 'static), proxy: Option<&Proxy>) -> Failure {
     if let Some(LookupError::Denied(denied)) = find(error) {
         return denied_failure(denied);
     }

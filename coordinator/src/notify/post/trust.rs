@@ -10,7 +10,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use vigilmon_runtime::tls_failure::is_ca_certificate;
 
 /// Trusts `additional` and the system's CA certificates, or the built-in ones if the system has none.
-pub(super) fn client_config(
+pub(crate) fn client_config(
     additional: &[CertificateDer<'static>],
 ) -> anyhow::Result<ClientConfig> {
     let mut trusted = rustls_native_certs::load_native_certs().certs;
