@@ -22,6 +22,7 @@ const LIVE: &[&str] = &[
     "incident",
     "next",
     "next_expected_at",
+    "next_times",
     "reason",
     "regions",
     "runs",
