@@ -460,11 +460,8 @@ fn label_map(given: &[String]) -> Result<HashMap<String, String>, Failure> {
     for (key, value) in pairs {
         let previous = labels.insert(key.clone(), value.clone());
         if let Some(previous) = previous.filter(|previous| *previous != value) {
-            let message =
-                format!("--label: `{key}` is specified twice, as `{previous}` and `{value}`");
-            return Err(Failure::usage(
-                message,
-                "specify each label only once; a label has one value",
+            crate::output::note(&format!(
+                "warning: --label `{key}` is specified twice; using `{value}` and ignoring `{previous}`"
             ));
         }
     }

@@ -178,17 +178,22 @@ fn empty_and_repeated_flags_are_rejected_or_reported() {
             "{line}"
         );
     }
+    run(&cli, "monitor edit web --every 1m --every 2m", 2);
+    assert!(cli.rows(&["route", "list"]).is_empty() && cli.rows(&["silence", "list"]).is_empty());
     for command in [
         "monitor edit web",
         "monitor list",
         "route add r --to one",
         "silence add --for 1h",
     ] {
-        let done = run(&cli, &format!("{command} --label a=1 --label a=2"), 2);
-        assert!(done.err.contains("`a` is specified twice"), "{done:#?}");
+        let done = run(&cli, &format!("{command} --label a=1 --label a=2"), 0);
+        assert_eq!(
+            done.err.matches("`a` is specified twice").count(),
+            1,
+            "{done:#?}"
+        );
     }
-    run(&cli, "monitor edit web --every 1m --every 2m", 2);
-    assert!(cli.rows(&["route", "list"]).is_empty() && cli.rows(&["silence", "list"]).is_empty());
+    assert_eq!(cli.json(&["monitor", "show", "web"])["labels"]["a"], "2");
 }
 
 #[test]
