@@ -76,6 +76,7 @@ fn example_settings_are_good_as_they_are_and_with_all_that_they_show() {
     write("tls/key.pem", &certificate.signing_key.serialize_pem());
     write("smtp.url", "smtps://user:password@mail.example.org\n");
     write("ca.pem", &certificate.cert.pem());
+    write("channels-ca.pem", &certificate.cert.pem());
     write("agent.token", "vta_0123\n");
     for (name, example) in [
         ("vigilmon-coordinator", "deploy/config/coordinator.toml"),
