@@ -36,6 +36,7 @@ pub mod scalar;
 pub mod schedule;
 pub mod server_names;
 pub mod session;
+pub mod shell;
 pub mod silence;
 pub mod status_page;
 pub mod storage;

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::{InvalidJsonAssertion as Invalid, JsonAssertion, JsonOp, OPS, cut, outline};
 use crate::assertion::Refused;
 use crate::assertion::white_space::step;
+use crate::shell::shell_word;
 
 const EXAMPLE: &str = r#"use an assertion such as '$.status == "ok"'"#;
 
@@ -50,7 +51,7 @@ pub(super) fn diagnose(text: &str, error: Invalid) -> (Invalid, String) {
     }
     let repair = Repair::of(text);
     let remedy = match (&repair.assertion, &error) {
-        (Some(assertion), _) => format!("use {}", quoted(assertion.as_str())),
+        (Some(assertion), _) => format!("use {}", shell_word(assertion.as_str())),
         (None, _) if !repair.advice.is_empty() => repair.advice.to_owned(),
         (None, Invalid::Refused(Refused::TooCostly(_))) => "use a more specific path".to_owned(),
         (None, Invalid::Path(..)) if text.contains("[?") => {
@@ -62,7 +63,7 @@ pub(super) fn diagnose(text: &str, error: Invalid) -> (Invalid, String) {
 }
 
 fn all_of(parts: Option<Vec<JsonAssertion>>) -> String {
-    let flag = |part: &JsonAssertion| format!("--json {}", quoted(part.as_str()));
+    let flag = |part: &JsonAssertion| format!("--json {}", shell_word(part.as_str()));
     let example = match parts {
         Some(parts) => parts.iter().map(flag).collect::<Vec<_>>().join(" "),
         None => "--json '$.load > 0' --json '$.load < 5'".to_owned(),
@@ -74,7 +75,7 @@ fn any_of(parts: Option<Vec<JsonAssertion>>) -> String {
     let pattern = parts.and_then(|parts| alternatives(&parts));
     format!(
         "several assertions must all pass; to accept alternatives, exclude the bad value with !=, or use a regular expression such as --matches {}",
-        quoted(
+        shell_word(
             pattern
                 .as_deref()
                 .unwrap_or(r#""state"\s*:\s*("idle"|"busy")"#)
@@ -369,11 +370,6 @@ fn is_json(text: &str) -> bool {
 
 fn unquoted(text: &str) -> &str {
     text.trim_matches(['"', '\'', '“', '”', '‘', '’'])
-}
-
-/// Quotes an argument for the shell.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The commands, a module each.
 
 use clap::Subcommand;
+use vigilmon_common::shell::shell_word;
 
 use crate::client::Client;
 use crate::context::ContextFlags;
@@ -177,15 +178,6 @@ pub(crate) fn run(
 fn other_kind(name: &str, is: &str, command: &str) -> Failure {
     let hint = format!("run `vigilmon {command} show {}`", shell_word(name));
     Failure::new(exit::NOT_FOUND, format!("{name} is {is}"), hint)
-}
-
-/// A name as a shell takes it.
-fn shell_word(name: &str) -> String {
-    if name.contains(' ') {
-        format!("'{name}'")
-    } else {
-        name.to_owned()
-    }
 }
 
 /// Says what was done, or prints what is now, as JSON.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use clap::{Arg, ArgAction};
 use vigilmon_common::duration;
 use vigilmon_common::name::is_same;
+use vigilmon_common::shell::shell_word;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::text as value;
@@ -110,18 +111,11 @@ pub(super) fn quoted(entry: &str) -> String {
         .strip_suffix(MASK)
         .and_then(|it| it.strip_suffix(": "));
     let entry = name.unwrap_or(entry);
-    if entry
-        .chars()
-        .all(|c| c.is_alphanumeric() || "-_.,:/=@%".contains(c))
-    {
-        return entry.to_owned();
-    }
-    let escape = |c: char| match c {
-        '\'' => r"'\''".to_owned(),
-        c if c.is_control() => c.escape_default().to_string(),
-        c => c.to_string(),
+    let escape = |c: char| match c.is_control() {
+        true => c.escape_default().to_string(),
+        false => c.to_string(),
     };
-    format!("'{}'", entry.chars().map(escape).collect::<String>())
+    shell_word(&entry.chars().map(escape).collect::<String>())
 }
 
 impl<M: FromFlags> Flags<M> {

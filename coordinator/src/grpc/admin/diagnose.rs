@@ -17,6 +17,7 @@ use vigilmon_common::notify::row::{Row, RowState};
 use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::plural::counted;
 use vigilmon_common::session::assignment::RejectWhy;
+use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -419,12 +420,7 @@ fn silences(routing: &Routing, directory: &Directory, now: Time) -> Vec<Finding>
                 "{silence} holds {} until {until} UTC",
                 silence.scope(routing)
             );
-            let (kind, name) = (silence.kind(), silence.name());
-            let name = if name.contains(' ') {
-                format!("'{name}'")
-            } else {
-                name
-            };
+            let (kind, name) = (silence.kind(), shell_word(&silence.name()));
             let remedy = format!("to remove it, run `vigilmon {kind} remove {name}`");
             finding("silences", FindingLevel::Warn, text, &remedy)
         });

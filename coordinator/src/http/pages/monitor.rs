@@ -137,6 +137,7 @@ async fn shown(
     let some = engine.incidents_behind(Some(monitor.id), None, false, INCIDENTS);
     let incidents = some.await?;
     let uptimes = engine.uptime_lately(&[monitor.id]);
+    let silences = Silences::active(engine, Some(monitor.into()));
     let directory = engine.directory().read();
     let spec = &monitor.spec;
     let assigned = spec.regions.len();
@@ -146,7 +147,7 @@ async fn shown(
         .map(|(key, value)| format!("{key}={value}"));
     Ok(MonitorPage {
         frame,
-        silences: Silences::active(engine, Some(monitor.into())),
+        silences,
         id: monitor.id.to_string(),
         name: spec.name.to_string(),
         kind: spec.kind.as_str(),

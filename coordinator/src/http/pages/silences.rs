@@ -27,8 +27,8 @@ pub(super) struct Banner {
 }
 
 impl Silences {
-    /// All active silences, or those that match one monitor or heartbeat. Without `of`, the
-    /// caller must not hold the directory lock.
+    /// All active silences, or those that match one monitor or heartbeat. The caller must
+    /// not hold the directory lock.
     pub(super) fn active(engine: &Handle, of: Option<Watched<'_>>) -> Self {
         let routing = engine.routing();
         let mut active = silence::active(&routing, engine.clock().now());

@@ -1,5 +1,6 @@
 //! The warning of a route that fits no monitor or heartbeat yet, such as for a mistyped label.
 
+use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -26,7 +27,7 @@ pub(super) async fn warn(route: &v1::Route, client: &Client) {
     ));
     output::note(&format!(
         "hint: check `vigilmon monitor list`, then fix the route with `vigilmon route edit {}`",
-        quoted(&route.name)
+        shell_word(&route.name)
     ));
 }
 
@@ -70,14 +71,6 @@ fn takes(route: &v1::Route, name: &str, severity: Option<i32>) -> bool {
 /// System incidents are about no monitor.
 fn tells_of_system_alone(route: &v1::Route) -> bool {
     !route.events.is_empty() && route.events.iter().all(|event| event == "system")
-}
-
-/// A name as a shell takes it; names have no quotes.
-fn quoted(name: &str) -> String {
-    match name.contains(' ') {
-        true => format!("'{name}'"),
-        false => name.to_owned(),
-    }
 }
 
 #[cfg(test)]
