@@ -8,6 +8,15 @@ pub fn vigilmon(name: &str) -> PathBuf {
     there(place("VIGILMON_TEST_PROGRAMS", "debug").join(name))
 }
 
+/// A file that `tests/run deploy` has built, or the directory of these files if the name is empty.
+#[must_use]
+pub fn artifact(name: &str) -> PathBuf {
+    let path = place("VIGILMON_TEST_ARTIFACTS", "deploy").join(name);
+    let shown = path.display();
+    assert!(path.exists(), "{shown} is missing; run `tests/run deploy`");
+    path
+}
+
 /// A program of the Python environment.
 #[must_use]
 pub fn python(name: &str) -> PathBuf {

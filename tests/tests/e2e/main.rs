@@ -1,6 +1,7 @@
 //! The built programs among real servers: what a user would see.
 
 mod agent_program;
+mod agent_storage;
 mod agents;
 mod application;
 mod as_code;
@@ -29,6 +30,7 @@ mod heartbeats;
 mod idle_connections;
 mod input;
 mod integrators;
+mod join_tokens;
 mod keywords;
 mod kinds;
 mod local_time;
@@ -41,6 +43,7 @@ mod outbound_proxy;
 mod pages;
 mod ping;
 mod promises;
+mod provisioning;
 mod public_pages;
 mod quick_start;
 mod references;
@@ -60,6 +63,7 @@ mod stored_data;
 mod storms;
 mod templates;
 mod tokens;
+mod unattended;
 mod uptime;
 mod visit;
 mod warnings;

@@ -1,0 +1,1 @@
+//! The Helm chart, against a real Kubernetes API server.

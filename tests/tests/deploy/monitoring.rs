@@ -1,0 +1,1 @@
+//! The alert rules and the Grafana dashboard, against a real Prometheus server.

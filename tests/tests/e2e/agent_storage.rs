@@ -1,0 +1,1 @@
+//! An agent that restarts while the coordinator is unavailable.

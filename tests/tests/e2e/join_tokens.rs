@@ -1,0 +1,1 @@
+//! Join tokens and tokens that are bound to an agent name.

@@ -1,0 +1,1 @@
+//! `vigilmon-coordinator init` and `--provision`.
