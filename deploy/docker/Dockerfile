@@ -1,41 +1,67 @@
-# Builds two images, with the targets `coordinator` and `agent`. Run this in the repository root:
-# docker build -f deploy/docker/Dockerfile --target coordinator -t vigilmon-coordinator .
+# Builds the Vigilmon images. Run these commands in the repository root:
+#
+#   docker build -f deploy/docker/Dockerfile -t vigilmon .
+#   docker build -f deploy/docker/Dockerfile -t vigilmon-agent --target agent .
+#
+# Only the `build` stage runs commands or needs a registry. `build-images` replaces it with a
+# directory of existing binaries, and builds the other stages unchanged.
 
-FROM rust:1.95-trixie AS build
+FROM rust:1.95-bookworm AS build
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends busybox ca-certificates libc6 libgcc-s1
 WORKDIR /src
-COPY Cargo.toml Cargo.lock ./
+COPY Cargo.toml Cargo.lock LICENSE ./
 COPY common common
 COPY coordinator coordinator
 COPY probe-agent probe-agent
 COPY proto proto
 COPY tests tests
-RUN cargo build --locked --profile dist --workspace \
-    --bin vigilmon --bin vigilmon-coordinator --bin vigilmon-agent
+COPY deploy/docker/assemble-files deploy/docker/entrypoint deploy/docker/
+RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
+    --mount=type=cache,target=/src/target,sharing=locked \
+    cargo build --locked --profile dist --workspace \
+        --bin vigilmon --bin vigilmon-coordinator --bin vigilmon-agent \
+    && deploy/docker/assemble-files target/dist /files
 
-FROM debian:trixie-slim AS base
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates \
-    && rm -rf /var/lib/apt/lists/* \
-    && useradd --uid 10001 --user-group --no-create-home --shell /usr/sbin/nologin vigilmon \
-    && install -d -o vigilmon -g vigilmon -m 0700 /var/lib/vigilmon /agents
+FROM scratch AS base
+COPY --from=build /files/base/ /
+ENV PATH=/usr/local/bin:/bin
+LABEL org.opencontainers.image.licenses="Apache-2.0"
+USER 10001:10001
+
+# State directories belong to group 0, which is the group of `--user UID`. A new volume inherits
+# the owner and mode of its mount point.
+
+FROM base AS agent
+COPY --from=build --chown=10001:0 /files/agent/state/ /var/lib/
+COPY --from=build /files/agent/bin/ /usr/local/bin/
+LABEL org.opencontainers.image.title="vigilmon-agent" \
+    org.opencontainers.image.description="Vigilmon agent, which runs the checks of one region"
+ENV VIGILMON_AGENT_DATA=/var/lib/vigilmon-agent \
+    VIGILMON_METRICS=127.0.0.1:9464
+VOLUME /var/lib/vigilmon-agent
+HEALTHCHECK --interval=10s --timeout=10s --start-period=30s CMD ["vigilmon-agent", "--health"]
+ENTRYPOINT ["vigilmon-agent"]
 
 FROM base AS coordinator
-COPY --from=build /src/target/dist/vigilmon /src/target/dist/vigilmon-coordinator /usr/local/bin/
+COPY --from=build --chown=10001:0 /files/coordinator/state/ /var/lib/
+COPY --from=build --chown=10001:0 /files/coordinator/mounts/ /
+COPY --from=build /files/coordinator/bin/ /usr/local/bin/
+LABEL org.opencontainers.image.title="vigilmon-coordinator" \
+    org.opencontainers.image.description="Vigilmon coordinator and CLI"
 ENV VIGILMON_DATA=/var/lib/vigilmon \
     VIGILMON_HTTP=0.0.0.0:8440 \
     VIGILMON_GRPC=0.0.0.0:8441 \
     VIGILMON_CONTEXT=/var/lib/vigilmon/context.toml
 VOLUME /var/lib/vigilmon
 EXPOSE 8440 8441
-USER 10001:10001
-HEALTHCHECK --interval=30s --timeout=10s --start-period=60s --start-interval=1s \
-    CMD ["vigilmon-coordinator", "--health"]
+# This also checks `vigilmon up`, which listens on the same address.
+HEALTHCHECK --interval=10s --timeout=10s --start-period=60s CMD ["vigilmon-coordinator", "--health"]
 ENTRYPOINT ["vigilmon-coordinator"]
 
-FROM base AS agent
-COPY --from=build /src/target/dist/vigilmon-agent /usr/local/bin/
-ENV VIGILMON_METRICS=127.0.0.1:9464
-USER 10001:10001
-HEALTHCHECK --interval=30s --timeout=10s --start-period=30s --start-interval=1s \
-    CMD ["vigilmon-agent", "--health"]
-ENTRYPOINT ["vigilmon-agent"]
+# The last stage is the default target.
+FROM coordinator AS vigilmon
+LABEL org.opencontainers.image.title="vigilmon" \
+    org.opencontainers.image.description="Vigilmon uptime monitor: coordinator, built-in agent and CLI"
+ENTRYPOINT ["entrypoint"]
+CMD ["up"]
