@@ -1,17 +1,16 @@
-# Runs a coordinator and agents for three regions on one host, for evaluation. Run these commands
-# in deploy/docker, in this order:
+# Runs a coordinator and agents for three regions on one host. In deploy/docker, run:
 #
-#   docker compose up -d --build --wait coordinator
-#   docker compose exec -T coordinator sh -s us-east eu-west ap-southeast <tokens.sh
 #   docker compose up -d
+#   docker compose exec coordinator vigilmon sign-in
 #
-# The second command creates an agent token for each region and is needed only once. The dashboard
-# is at http://localhost:8440. To use the CLI: docker compose exec coordinator vigilmon monitor list
+# Put settings in the environment or in a .env file in this directory. See docs/operations/docker.md.
 
 name: vigilmon
 
 x-service: &service
   restart: unless-stopped
+  # The images are built locally, each by one service. No registry has them.
+  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -19,52 +18,111 @@ x-service: &service
 x-agent: &agent
   <<: *service
   image: vigilmon-agent
-  build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: agent}
-  depends_on: {coordinator: {condition: service_healthy}}
-  volumes: ["agents:/agents:ro"]
+  depends_on:
+    coordinator: {condition: service_healthy}
   # Allows ping checks without privileges.
-  sysctls: {net.ipv4.ping_group_range: "0 2147483647"}
+  sysctls: {net.ipv4.ping_group_range: "10001 10001"}
+
+# A join token contains the address, CA and region. They are set anyway, because existing volumes
+# can hold plain agent tokens.
+x-agent-environment: &agent-environment
+  VIGILMON_AGENT_TOKEN_FILE: /token/agent.token
+  VIGILMON_COORDINATOR: https://coordinator:8441
+  VIGILMON_CA_FILE: /token/ca.pem
+  VIGILMON_ALLOW_NET:
+  VIGILMON_REFERENCES:
+  VIGILMON_LOG_FILTER:
+  VIGILMON_LOG_FORMAT:
 
 services:
+  # Creates missing keys and tokens, and copies each region's token to the volume of its agent.
+  init:
+    <<: *service
+    image: vigilmon
+    restart: "no"
+    network_mode: none
+    healthcheck: {disable: true}
+    command:
+      - sh
+      - -euc
+      - |
+        cd /tokens
+        vigilmon-coordinator init --keys /var/lib/vigilmon --out /agents \
+          --regions "$$(echo * | tr ' ' ,)" --address https://coordinator:8441
+        for region in *; do
+          install -m 400 "/agents/$$region.token" "$$region/agent.token"
+          install -m 400 /var/lib/vigilmon/ca.pem "$$region/ca.pem"
+        done
+    volumes:
+      - data:/var/lib/vigilmon
+      - agents:/agents
+      - us-east-token:/tokens/us-east
+      - eu-west-token:/tokens/eu-west
+      - ap-southeast-token:/tokens/ap-southeast
+
   coordinator:
     <<: *service
-    image: vigilmon-coordinator
-    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: coordinator}
+    image: vigilmon
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: vigilmon}
+    command: [vigilmon-coordinator]
+    depends_on:
+      init: {condition: service_completed_successfully}
     # Agents connect to this hostname, which the coordinator includes in its certificate.
     hostname: coordinator
     environment:
-      VIGILMON_PUBLIC_URL: "http://localhost:8440"
-      VIGILMON_REGIONS: "us-east,eu-west,ap-southeast"
-    ports: ["127.0.0.1:8440:8440", "127.0.0.1:8441:8441"]
-    volumes: ["data:/var/lib/vigilmon", "agents:/agents"]
+      VIGILMON_PROVISION: /agents
+      VIGILMON_PUBLIC_URL: ${VIGILMON_PUBLIC_URL:-http://localhost:8440}
+      VIGILMON_ALLOW_NET:
+      VIGILMON_GRPC_NAMES:
+      VIGILMON_SMTP_URL:
+      VIGILMON_SMTP_FROM:
+      VIGILMON_ALIVE_URL:
+      VIGILMON_LOG_FILTER:
+      VIGILMON_LOG_FORMAT:
+    ports:
+      - ${PUBLISH_HTTP:-127.0.0.1:8440}:8440
+      - ${PUBLISH_GRPC:-127.0.0.1:8441}:8441
+    volumes:
+      - data:/var/lib/vigilmon
+      - agents:/agents:ro
 
   us-east:
     <<: *agent
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: agent}
     environment:
-      VIGILMON_COORDINATOR: "https://coordinator:8441"
+      <<: *agent-environment
       VIGILMON_REGION: us-east
       VIGILMON_NAME: us-east-1
-      VIGILMON_CA_FILE: /agents/ca.pem
-      VIGILMON_AGENT_TOKEN_FILE: /agents/us-east.token
+    volumes:
+      - us-east-token:/token:ro
+      - us-east-state:/var/lib/vigilmon-agent
 
   eu-west:
     <<: *agent
     environment:
-      VIGILMON_COORDINATOR: "https://coordinator:8441"
+      <<: *agent-environment
       VIGILMON_REGION: eu-west
       VIGILMON_NAME: eu-west-1
-      VIGILMON_CA_FILE: /agents/ca.pem
-      VIGILMON_AGENT_TOKEN_FILE: /agents/eu-west.token
+    volumes:
+      - eu-west-token:/token:ro
+      - eu-west-state:/var/lib/vigilmon-agent
 
   ap-southeast:
     <<: *agent
     environment:
-      VIGILMON_COORDINATOR: "https://coordinator:8441"
+      <<: *agent-environment
       VIGILMON_REGION: ap-southeast
       VIGILMON_NAME: ap-southeast-1
-      VIGILMON_CA_FILE: /agents/ca.pem
-      VIGILMON_AGENT_TOKEN_FILE: /agents/ap-southeast.token
+    volumes:
+      - ap-southeast-token:/token:ro
+      - ap-southeast-state:/var/lib/vigilmon-agent
 
 volumes:
   data:
   agents:
+  us-east-token:
+  us-east-state:
+  eu-west-token:
+  eu-west-state:
+  ap-southeast-token:
+  ap-southeast-state:

@@ -17,8 +17,10 @@ fn containers_reach_the_test_and_each_other_by_name() {
         "http://server:8440/health/live".to_owned(),
         format!("http://{}:8440/health/live", podman.host_address()),
     ] {
-        vigilmon_tests::wait::until_a_command_says(&url, std::time::Duration::from_secs(30), || {
-            podman.run(&["exec", "client", "wget", "-qO-", &url]).code == 0
-        });
+        vigilmon_tests::wait::until_a_command_says(
+            &url,
+            std::time::Duration::from_secs(30),
+            || podman.run(&["exec", "client", "wget", "-qO-", &url]).code == 0,
+        );
     }
 }

@@ -77,8 +77,10 @@ impl Podman {
         let mut url = Url::parse(url).unwrap();
         let port = url.port().expect("the URL has a port");
         let listener = TcpListener::bind((self.test_address(), 0)).unwrap();
-        url.set_host(Some(&self.test_address().to_string())).unwrap();
-        url.set_port(Some(listener.local_addr().unwrap().port())).unwrap();
+        url.set_host(Some(&self.test_address().to_string()))
+            .unwrap();
+        url.set_port(Some(listener.local_addr().unwrap().port()))
+            .unwrap();
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 if let Ok(server) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)) {
@@ -96,7 +98,10 @@ impl Podman {
         Plan::new(program)
             .within(&["nsenter".into(), namespace.into()])
             .env("CONTAINERS_CONF", self.directory().join("containers.conf"))
-            .env("CONTAINERS_STORAGE_CONF", self.directory().join("storage.conf"))
+            .env(
+                "CONTAINERS_STORAGE_CONF",
+                self.directory().join("storage.conf"),
+            )
             .env("HOME", self.directory())
             .env("TMPDIR", self.directory())
     }
@@ -225,14 +230,21 @@ impl Drop for Podman {
         // The overlay driver can leave its directory mounted, which would prevent its removal.
         let overlay = self.directory().join("storage/overlay");
         finish(Plan::new("umount").args([overlay]).command());
-        finish(Plan::new("ip").args(["netns", "delete", &self.name()]).command());
+        finish(
+            Plan::new("ip")
+                .args(["netns", "delete", &self.name()])
+                .command(),
+        );
     }
 }
 
 /// Runs a command to its end.
 pub(crate) fn finish(mut command: Command) -> Done {
     let output = command.output().expect("the command can be started");
-    let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+    let words: Vec<_> = command
+        .get_args()
+        .map(|word| word.to_string_lossy())
+        .collect();
     Done {
         line: words.join(" "),
         code: output.status.code().unwrap_or(-1),
@@ -251,7 +263,10 @@ pub(crate) fn succeeded(done: Done) -> String {
 fn archive(image: &str) -> String {
     let architecture = Plan::new("dpkg").args(["--print-architecture"]);
     let architecture = succeeded(finish(architecture.command()));
-    let name = format!("{image}-{}-image-{architecture}.tar", env!("CARGO_PKG_VERSION"));
+    let name = format!(
+        "{image}-{}-image-{architecture}.tar",
+        env!("CARGO_PKG_VERSION")
+    );
     programs::artifact(&name).display().to_string()
 }
 
