@@ -46,12 +46,13 @@ services:
       - sh
       - -euc
       - |
+        umask 077
         cd /tokens
         vigilmon-coordinator init --keys /var/lib/vigilmon --out /agents \
           --regions "$$(echo * | tr ' ' ,)" --address https://coordinator:8441
         for region in *; do
-          install -m 400 "/agents/$$region.token" "$$region/agent.token"
-          install -m 400 /var/lib/vigilmon/ca.pem "$$region/ca.pem"
+          cp "/agents/$$region.token" "$$region/agent.token"
+          cp /var/lib/vigilmon/ca.pem "$$region/ca.pem"
         done
     volumes:
       - data:/var/lib/vigilmon

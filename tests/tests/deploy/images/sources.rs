@@ -1,0 +1,74 @@
+//! What running the images does not verify: the Dockerfile's compile stage, which needs a registry,
+//! and the names of optional settings.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+
+use vigilmon_tests::process::Plan;
+use vigilmon_tests::{docs, programs};
+
+use super::host::PAGE;
+use super::podman::{finish, succeeded};
+
+fn path(name: &str) -> PathBuf {
+    programs::tests().join("..").join(name)
+}
+
+fn read(name: &str) -> String {
+    fs::read_to_string(path(name)).unwrap()
+}
+
+fn variables(text: &str) -> BTreeSet<&str> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    words.filter(|word| word.starts_with("VIGILMON_")).collect()
+}
+
+#[test]
+fn the_compile_stage_has_the_whole_workspace_and_its_rust_version() {
+    let dockerfile = read("deploy/docker/Dockerfile");
+    let copies = dockerfile
+        .lines()
+        .filter_map(|line| line.strip_prefix("COPY "));
+    let copied: BTreeSet<&str> = copies
+        .filter(|arguments| !arguments.starts_with("--from="))
+        .flat_map(|arguments| arguments.split(' ').rev().skip(1))
+        .collect();
+    let ignore = read("deploy/docker/Dockerfile.dockerignore");
+    let sent = ignore.lines().filter_map(|line| line.strip_prefix('!'));
+    assert_eq!(copied, sent.collect());
+    for source in &copied {
+        assert!(path(source).exists(), "COPY {source}");
+    }
+
+    let manifest: toml::Table = read("Cargo.toml").parse().unwrap();
+    for member in manifest["workspace"]["members"].as_array().unwrap() {
+        let directory = member.as_str().unwrap().split('/').next().unwrap();
+        assert!(copied.contains(directory), "cargo needs {member}");
+    }
+    let rust = manifest["workspace"]["package"]["rust-version"]
+        .as_str()
+        .unwrap();
+    assert!(dockerfile.contains(&format!("FROM rust:{rust}-bookworm AS build\n")));
+    assert!(dockerfile.contains("--profile dist") && manifest["profile"].get("dist").is_some());
+}
+
+#[test]
+fn the_binaries_know_every_variable_of_the_images_and_the_manual() {
+    let commands: [(&str, &[&str]); 3] = [
+        ("vigilmon", &["up", "--help"]),
+        ("vigilmon-coordinator", &["--help"]),
+        ("vigilmon-agent", &["--help"]),
+    ];
+    let help = commands.map(|(program, arguments)| {
+        let plan = Plan::new(programs::vigilmon(program)).args(arguments);
+        succeeded(finish(plan.command()))
+    });
+    // The help does not list the variables of the CLI's global options.
+    let help = help.join("\n") + "\nVIGILMON_CONTEXT";
+    let files = ["Dockerfile", "compose.yaml", "entrypoint"];
+    let used = files.map(|name| read(&format!("deploy/docker/{name}")));
+    let used = used.join("\n") + &docs::page(PAGE);
+    let unknown = &variables(&used) - &variables(&help);
+    assert!(unknown.is_empty(), "{unknown:?}");
+}
