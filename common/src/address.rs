@@ -51,23 +51,48 @@ pub struct Denied {
 }
 
 impl Denied {
-    /// What to do about it.
+    /// How to allow the address for checks.
     #[must_use]
     pub fn remedy(&self) -> String {
+        self.remedy_for("the agents")
+    }
+
+    /// How to allow the address in the given component, such as `the coordinator`.
+    #[must_use]
+    pub fn remedy_for(&self, component: &str) -> String {
+        let network = IpNet::from(self.ip);
+        let flag = format!("to allow it, start {component} with --allow-net {network}");
         match self.class {
             AddressClass::Multicast | AddressClass::Unspecified => {
                 "use the address of a single host".to_owned()
+            }
+            AddressClass::Private if PRIVATE.iter().any(|net| net.contains(&self.ip)) => {
+                format!("{flag}, or set VIGILMON_ALLOW_NET=private for all private networks")
             }
             AddressClass::Loopback
             | AddressClass::Private
             | AddressClass::LinkLocal
             | AddressClass::Metadata
-            | AddressClass::Reserved => format!(
-                "to allow it, start the agents with --allow-net {}",
-                IpNet::from(self.ip)
-            ),
+            | AddressClass::Reserved => format!("{flag}, or set VIGILMON_ALLOW_NET={network}"),
         }
     }
+}
+
+/// Parses one entry of an allow list: a CIDR range, an IP address or the keyword `private`. A blank
+/// entry, such as the one after a trailing comma, contains no networks.
+#[must_use]
+pub fn parse_networks(entry: &str) -> Option<Vec<IpNet>> {
+    // A quoted list is split at its commas, so an entry can have only one of the quotes.
+    let entry = entry.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\''));
+    if entry.is_empty() {
+        return Some(Vec::new());
+    }
+    if entry.eq_ignore_ascii_case("private") {
+        return Some(PRIVATE.to_vec());
+    }
+    let address = entry.parse::<IpAddr>().map(IpNet::from);
+    let network = address.or_else(|_| entry.parse()).ok()?;
+    Some(vec![network])
 }
 
 impl AddressClass {
@@ -189,6 +214,14 @@ fn opens(net: IpNet, ip: IpAddr, class: AddressClass) -> bool {
         AddressClass::Multicast | AddressClass::Unspecified => false,
     }
 }
+
+/// The networks of the keyword `private`: RFC 1918, and unique local addresses (RFC 4193).
+const PRIVATE: [IpNet; 4] = [
+    IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 0)), 8),
+    IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(172, 16, 0, 0)), 12),
+    IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(192, 168, 0, 0)), 16),
+    IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xfc00, 0, 0, 0, 0, 0, 0, 0)), 7),
+];
 
 /// Addresses at which clouds hand out credentials. `169.254.169.254` is link-local as well; the
 /// others lie in private or even public ranges.

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use ipnet::IpNet;
 use lettre::Address;
 use standardwebhooks::Webhook;
 use tokio::runtime::Handle;
@@ -78,8 +77,7 @@ impl Checker {
             let message = format!("unsupported scheme `{}`", url.scheme());
             problems.add(&field, message, remedy);
         } else if let Err(denied) = self.check_host(&url) {
-            let net = IpNet::from(denied.ip);
-            let remedy = format!("to allow it, start the coordinator with --allow-net {net}");
+            let remedy = denied.remedy_for("the coordinator");
             problems.add(&field, denied.to_string(), remedy);
         }
         let shown = shown(&url);

@@ -4,8 +4,10 @@
 
 pub mod clock;
 pub mod descriptors;
+pub mod environment;
 pub mod fault;
 pub mod files;
+pub mod networks;
 pub mod proxy;
 pub mod random;
 pub mod service;

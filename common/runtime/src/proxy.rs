@@ -12,6 +12,7 @@ use vigilmon_common::proxy::{
     Bypass, Proxy, ProxySettings, TUNNEL_TIMEOUT, TunnelFault, is_tunnel_open,
 };
 
+use crate::environment;
 use crate::settings::{Given, Settings, all_over};
 
 /// A tunnel that could not be opened. The message contains no credentials.
@@ -71,9 +72,7 @@ pub fn log_settings(settings: &ProxySettings, traffic: &str) {
         tracing::info!(%proxy, traffic, "using an outbound proxy");
     }
     let mut variables = settings.ignored_variables().iter().copied();
-    if let Some(variable) =
-        variables.find(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()))
-    {
+    if let Some(variable) = variables.find(|name| environment::var_os(name).is_some()) {
         let hint = match settings.proxy {
             Some(_) => "to bypass the proxy, set --no-proxy or VIGILMON_NO_PROXY",
             None => {

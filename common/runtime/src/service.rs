@@ -64,7 +64,7 @@ where
 }
 
 fn tell(states: &[NotifyState<'_>]) {
-    if let Some(socket) = std::env::var_os("NOTIFY_SOCKET")
+    if let Some(socket) = crate::environment::var_os("NOTIFY_SOCKET")
         && let Err(error) = send(&socket, states)
     {
         tracing::warn!(%error, ?socket, "cannot notify the service manager");

@@ -151,6 +151,60 @@ fn a_refusal_says_what_would_allow_it() {
     );
 }
 
+#[test]
+fn the_private_keyword_allows_only_rfc_1918_and_unique_local_addresses() {
+    let policy = AddressPolicy::new(parse_networks("private").unwrap());
+    for allowed in [
+        "10.255.255.255",
+        "172.16.0.1",
+        "172.31.255.254",
+        "192.168.1.1",
+        "fc00::1",
+        "fd12:3456::1",
+        "::ffff:10.0.0.1",
+    ] {
+        assert_eq!(policy.check(ip(allowed)), Ok(()), "{allowed}");
+    }
+    let others = ["127.0.0.1", "::1", "169.254.1.1", "fe80::1", "100.64.0.1"];
+    for denied in others.map(ip).into_iter().chain(METADATA) {
+        assert!(policy.check(denied).is_err(), "{denied}");
+    }
+}
+
+#[test]
+fn network_entries_ignore_case_whitespace_and_quotes() {
+    for private in ["PRIVATE", " Private\r", "\"private"] {
+        assert_eq!(parse_networks(private), Some(PRIVATE.to_vec()));
+    }
+    for (entry, network) in [(" 10.0.0.0/8", "10.0.0.0/8"), ("::1'", "::1/128")] {
+        assert_eq!(parse_networks(entry), Some(vec![network.parse().unwrap()]));
+    }
+    assert_eq!(parse_networks(" "), Some(Vec::new()));
+    for invalid in ["privat", "private/8", "10.0.0.0/33"] {
+        assert_eq!(parse_networks(invalid), None, "{invalid}");
+    }
+}
+
+#[test]
+fn a_hint_suggests_the_private_keyword_only_where_it_helps() {
+    for (address, value) in [
+        ("192.168.1.5", "private"),
+        ("fd12::1", "private"),
+        ("100.64.0.1", "100.64.0.1/32"),
+        ("127.0.0.1", "127.0.0.1/32"),
+        ("fd00:ec2::254", "fd00:ec2::254/128"),
+    ] {
+        let hint = AddressPolicy::default()
+            .check(ip(address))
+            .unwrap_err()
+            .remedy();
+        assert!(
+            hint.contains(&format!("VIGILMON_ALLOW_NET={value}")),
+            "{hint}"
+        );
+    }
+}
+
 proptest! {
     #[test]
     fn a_policy_combined_with_another_allows_no_more_than_either(
