@@ -1,9 +1,9 @@
 //! The HTTP server: pings, the coordinator's own probes, metrics, and pages.
 //!
-//! Every request but pings and those of probes must name a host that we are known by: a page that a browser
-//! was lured to cannot reach us through a name of its own (DNS rebinding).
+//! Except for pings and health checks, the `Host` header must be an IP address or a known hostname.
+//! This prevents DNS rebinding, which needs a hostname that the attacker controls.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,39 +83,30 @@ pub struct Peer(pub IpAddr);
 #[derive(Clone, Copy)]
 pub(crate) struct KnownHost;
 
-/// The hosts that requests may name.
+/// The hosts that requests may name: `localhost`, the host of the public URL, and any IP address.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Hosts(Vec<String>);
+pub struct Hosts {
+    public: String,
+}
 
 impl Hosts {
-    /// The host of the public URL, that of the listener, and the names of this machine to itself.
+    /// The listen address has no effect: behind NAT or a published container port, clients use an
+    /// IP address that this process cannot know.
     #[must_use]
-    pub fn new(public_url: &Url, listen: Option<SocketAddr>) -> Self {
-        let mut hosts = vec![
-            "localhost".to_owned(),
-            "127.0.0.1".to_owned(),
-            "[::1]".to_owned(),
-        ];
-        hosts.extend(public_url.host_str().map(str::to_ascii_lowercase));
-        hosts.extend(
-            listen
-                .map(|l| l.ip())
-                .filter(|ip| !ip.is_unspecified())
-                .map(|ip| match ip {
-                    std::net::IpAddr::V4(ip) => ip.to_string(),
-                    std::net::IpAddr::V6(ip) => format!("[{ip}]"),
-                }),
-        );
-        hosts.sort();
-        hosts.dedup();
-        Self(hosts)
+    pub fn new(public_url: &Url, _listen: Option<SocketAddr>) -> Self {
+        let public = public_url.host_str().unwrap_or("localhost").to_owned();
+        Self { public }
     }
 
     /// Whether a Host header names one of them, whatever the port.
     #[must_use]
     pub fn allow(&self, header: &str) -> bool {
         let host = host_of(header);
-        self.0.iter().any(|known| known.eq_ignore_ascii_case(host))
+        let bracketed = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+        host.parse::<Ipv4Addr>().is_ok()
+            || bracketed.is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
+            || host.eq_ignore_ascii_case("localhost")
+            || host.eq_ignore_ascii_case(&self.public)
     }
 }
 
@@ -196,8 +187,8 @@ async fn check_host(State(site): State<Site>, request: Request, next: Next) -> R
     if is_known || named_host(&request).is_some_and(|host| site.hosts.allow(host)) {
         return next.run(request).await;
     }
-    let text = "unknown hostname; set --public-url to the URL that users open to reach \
-                the coordinator\n";
+    let text = "unknown hostname; set VIGILMON_PUBLIC_URL or --public-url to the URL that users \
+                open to reach the coordinator, or use its IP address\n";
     (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }
 
@@ -285,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn only_known_hosts_are_served() {
+    fn only_ip_addresses_and_known_hostnames_are_served() {
         let public = Url::parse("https://status.example.org:8443/").unwrap();
         let hosts = Hosts::new(&public, "10.1.2.3:8440".parse().ok());
         for good in [
@@ -294,6 +285,9 @@ mod tests {
             "[::1]:8440",
             "Status.Example.Org",
             "10.1.2.3:8440",
+            "192.168.1.5:9000",
+            "[fd00::2]",
+            "[::ffff:10.1.2.4]:9000",
         ] {
             assert!(hosts.allow(good), "{good}");
         }
@@ -301,8 +295,10 @@ mod tests {
             "evil.example",
             "status.example.org.evil.example",
             "",
-            "[::2]",
-            "10.1.2.4",
+            "10.1.2.3.evil.example",
+            "localhost.evil.example:8440",
+            "[evil.example]",
+            "[::2",
         ] {
             assert!(!hosts.allow(bad), "{bad}");
         }

@@ -6,12 +6,13 @@
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::{HeaderMap, HeaderName, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
 use url::Url;
 
 use super::{PART_HEADER, Pages, failed, refused, see_other};
+use crate::http::host_of;
 use crate::web_sessions::SignedIn;
 
 /// Longest own path that a sign-in leads back to.
@@ -23,6 +24,21 @@ pub(super) fn cookie_name(public_url: &Url) -> String {
         Some(port) => format!("vigilmon_{port}"),
         None => "vigilmon".to_owned(),
     }
+}
+
+/// Whether the session cookie gets the `Secure` attribute. Browsers discard such a cookie from a
+/// plain HTTP page, so it is omitted for a sign-in at `http://IP`. The cookie is then valid only for
+/// that address, never for the host of the public URL.
+pub(super) fn is_cookie_secure(headers: &HeaderMap, public_url: &Url) -> bool {
+    let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
+    let origin = text(ORIGIN).and_then(|origin| Url::parse(origin).ok());
+    let is_direct = origin.is_some_and(|origin| {
+        origin.scheme() == "http"
+            && origin.domain().is_none()
+            && origin.host() != public_url.host()
+            && origin.host_str() == text(HOST).map(host_of)
+    });
+    public_url.scheme() == "https" && !is_direct
 }
 
 /// The secrets that may be of the session that a request belongs to: other coordinators below the same
@@ -202,6 +218,26 @@ mod tests {
             ("host", "10.0.0.5:8440")
         ]));
         assert!(!from(&[]), "browsers say where a form comes from");
+    }
+
+    #[test]
+    fn the_cookie_is_secure_except_for_plain_http_at_another_ip_address() {
+        let is_secure = |public_url: &str, origin: &str, host: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(ORIGIN, origin.parse().unwrap());
+            headers.insert(HOST, host.parse().unwrap());
+            is_cookie_secure(&headers, &Url::parse(public_url).unwrap())
+        };
+        let public = "https://example.org";
+        assert!(is_secure(public, public, "example.org"));
+        assert!(is_secure(public, public, "10.0.0.5:8440"));
+        assert!(is_secure(public, "http://example.org", "example.org"));
+        assert!(is_secure(public, "http://10.0.0.5", "example.org"));
+        assert!(is_secure(public, "https://10.0.0.5", "10.0.0.5"));
+        assert!(is_secure("https://10.0.0.5", "http://10.0.0.5", "10.0.0.5"));
+        assert!(!is_secure(public, "http://10.0.0.5:9000", "10.0.0.5:9000"));
+        assert!(!is_secure(public, "http://[fd00::5]", "[fd00::5]"));
+        assert!(!is_secure("http://example.org", "null", "example.org"));
     }
 
     #[test]

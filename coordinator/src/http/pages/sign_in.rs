@@ -16,7 +16,7 @@ use vigilmon_common::public_url::BasePath;
 use vigilmon_common::time::Time;
 use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
 
-use super::guard::{cookie_name, cookies, own_path, user};
+use super::guard::{cookie_name, cookies, is_cookie_secure, own_path, user};
 use super::{Pages, failed, refused, see_other};
 use crate::http::{Peer, Site};
 use crate::store::Role;
@@ -73,6 +73,7 @@ pub(super) async fn page(
 pub(super) async fn by_token(
     State(pages): State<Pages>,
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
+    headers: HeaderMap,
     Form(given): Form<Given>,
 ) -> Response {
     let site = &pages.site;
@@ -93,7 +94,7 @@ pub(super) async fn by_token(
         .web_sessions
         .begin(Permissions::of(&token, token.role), now);
     tracing::info!(%peer, token = %token.id, "signed in with a token");
-    signed_in(&pages, &secret, to)
+    signed_in(&pages, &headers, &secret, to)
 }
 
 /// Shows the button that follows a link, if the link is good.
@@ -121,6 +122,7 @@ pub(super) async fn by_link(
     State(pages): State<Pages>,
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
     Path(link): Path<String>,
+    headers: HeaderMap,
     Form(back): Form<Back>,
 ) -> Response {
     let site = &pages.site;
@@ -128,7 +130,7 @@ pub(super) async fn by_link(
     match site.web_sessions.follow(&link, now) {
         Ok(secret) => {
             tracing::info!(%peer, "signed in with a link");
-            signed_in(&pages, &secret, own_path(&back.to))
+            signed_in(&pages, &headers, &secret, own_path(&back.to))
         }
         Err(why) => not_signed_in(site, peer, now, || bad_link(why)),
     }
@@ -140,11 +142,11 @@ pub(super) async fn out(State(pages): State<Pages>, headers: HeaderMap) -> Respo
     for secret in cookies(&headers, &site.public_url) {
         site.web_sessions.end(secret);
     }
-    with_cookie(see_other("/sign-in"), &pages, "", 0)
+    with_cookie(see_other("/sign-in"), &pages, &headers, "", 0)
 }
 
-fn signed_in(pages: &Pages, secret: &str, to: &str) -> Response {
-    with_cookie(see_other(to), pages, secret, SESSION_FOR.as_secs())
+fn signed_in(pages: &Pages, headers: &HeaderMap, secret: &str, to: &str) -> Response {
+    with_cookie(see_other(to), pages, headers, secret, SESSION_FOR.as_secs())
 }
 
 /// Counts a sign-in that failed, and answers why; who failed too often is only told to wait.
@@ -158,14 +160,20 @@ fn not_signed_in(site: &Site, peer: IpAddr, now: Time, why: impl FnOnce() -> Res
     }
 }
 
-fn with_cookie(mut response: Response, pages: &Pages, secret: &str, seconds: u64) -> Response {
+fn with_cookie(
+    mut response: Response,
+    pages: &Pages,
+    headers: &HeaderMap,
+    secret: &str,
+    seconds: u64,
+) -> Response {
     let public_url = &pages.site.public_url;
     let name = cookie_name(public_url);
     // Lax: a link in a message must find the session.
     let path = pages.base.link("/");
     let mut line =
         format!("{name}={secret}; Path={path}; HttpOnly; SameSite=Lax; Max-Age={seconds}");
-    if public_url.scheme() == "https" {
+    if is_cookie_secure(headers, public_url) {
         line.push_str("; Secure");
     }
     if let Ok(line) = HeaderValue::from_str(&line) {
