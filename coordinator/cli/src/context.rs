@@ -1,18 +1,21 @@
 //! Which coordinator is meant, and with which token: flags and environment first, then the first
 //! context file that exists.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Deserialize;
 use vigilmon_common::text;
-use vigilmon_runtime::{files, tls};
+use vigilmon_runtime::{environment, files, tls};
 
 use crate::failure::{Failure, exit};
 
 /// Where a context is looked for beside `--context`, in this order.
 const HERE: &str = "./vigilmon-data/context.toml";
 const IN_HOME: &str = ".config/vigilmon/context.toml";
+/// The context of a server that was installed as a package or runs in a container.
+pub(crate) const SYSTEM: &str = "/var/lib/vigilmon/context.toml";
 /// Over the flags that every command has.
 pub(crate) const GLOBAL: &str = "Global options (also read from variables such as VIGILMON_TOKEN)";
 /// Longest context file, in bytes.
@@ -24,7 +27,8 @@ const DEFAULT_PROJECT: &str = "default";
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ContextFlags {
     /// Context file with the endpoint, CA certificate and token
-    /// [default: ./vigilmon-data/context.toml, then ~/.config/vigilmon/context.toml]
+    /// [default: ./vigilmon-data/context.toml, then ~/.config/vigilmon/context.toml, then
+    /// /var/lib/vigilmon/context.toml]
     #[arg(
         long,
         global = true,
@@ -116,10 +120,9 @@ impl Context {
 impl ContextFlags {
     /// Works out the context.
     pub(crate) fn resolve(&self) -> Result<Context, Failure> {
-        let complete = self.endpoint.is_some() && self.token.is_some();
         let file = match self.find()? {
             Some(path) => read(&path)?,
-            None if complete => File::default(),
+            None if self.is_complete() => File::default(),
             None => return Err(self.nowhere()),
         };
         let missing = |what: &str| {
@@ -160,11 +163,16 @@ impl ContextFlags {
         })
     }
 
+    fn is_complete(&self) -> bool {
+        self.endpoint.is_some() && self.token.is_some()
+    }
+
     fn find(&self) -> Result<Option<PathBuf>, Failure> {
         if let Some(path) = &self.context {
             return match path.exists() {
                 true => Ok(Some(path.clone())),
-                false if self.endpoint.is_some() && self.token.is_some() => Ok(None),
+                false if self.is_complete() => Ok(None),
+                false if is_inaccessible(path) => Ok(Some(path.clone())),
                 false => Err(Failure::new(
                     exit::UNREACHABLE,
                     format!("the context file {} does not exist", path.display()),
@@ -172,16 +180,18 @@ impl ContextFlags {
                 )),
             };
         }
-        let home = std::env::var_os("HOME").map(|home| Path::new(&home).join(IN_HOME));
-        Ok([Some(PathBuf::from(HERE)), home]
-            .into_iter()
-            .flatten()
-            .find(|path| path.exists()))
+        let home = environment::var_os("HOME").map(|home| Path::new(&home).join(IN_HOME));
+        let mut own = [Some(PathBuf::from(HERE)), home].into_iter().flatten();
+        // With an endpoint and a token, the target can be another server, with another CA.
+        let system = Some(PathBuf::from(SYSTEM))
+            .filter(|path| !self.is_complete() && (path.exists() || is_inaccessible(path)));
+        Ok(own.find(|path| path.exists()).or(system))
     }
 
     fn nowhere(&self) -> Failure {
         let message = format!(
-            "no context file found (tried --context, $VIGILMON_CONTEXT, {HERE} and ~/{IN_HOME})"
+            "no context file found (tried --context, $VIGILMON_CONTEXT, {HERE}, ~/{IN_HOME} \
+             and {SYSTEM})"
         );
         let hint = "run `vigilmon up`, or specify --endpoint, --token and --ca";
         Failure::new(exit::UNREACHABLE, message, hint)
@@ -208,9 +218,21 @@ fn read_pem(path: &Path) -> Result<Vec<u8>, Failure> {
     tls::read(path).map_err(|error| Failure::new(exit::FAILED, error.to_string(), ""))
 }
 
+/// Whether a directory on the way cannot be searched, so that the file may well exist.
+fn is_inaccessible(path: &Path) -> bool {
+    let exists = path.try_exists();
+    exists.is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
+}
+
 fn unreadable(path: &Path, error: &std::io::Error) -> Failure {
     let message = format!("cannot read {}: {error}", path.display());
-    Failure::new(exit::FAILED, message, "")
+    let hint = match error.kind() {
+        ErrorKind::PermissionDenied => {
+            "run the command with sudo, or specify your own context file with --context"
+        }
+        _ => "",
+    };
+    Failure::new(exit::FAILED, message, hint)
 }
 
 fn unwrapped(given: String) -> String {

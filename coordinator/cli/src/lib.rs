@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory, FromArgMatches, Parser};
 use vigilmon_common::text::Lookalike;
+use vigilmon_runtime::environment;
 
 use crate::failure::exit;
 
@@ -111,7 +112,7 @@ fn hint_lookalike(said: &str) {
 /// The whole program, from its arguments to its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
-    let parsed = Arguments::command().try_get_matches().and_then(|matches| {
+    let parsed = environment::matches::<Arguments>().and_then(|matches| {
         let arguments = Arguments::from_arg_matches(&matches)?;
         Ok((arguments, flags::joined_label_warnings(&matches)))
     });
