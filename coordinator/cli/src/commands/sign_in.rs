@@ -2,6 +2,8 @@
 
 use clap::Args;
 use serde_json::json;
+use url::{Position, Url};
+use vigilmon_common::text;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -15,10 +17,15 @@ pub(crate) struct SignInArgs {
     /// Create a link for a read-only session
     #[arg(long)]
     read_only: bool,
+    /// Address at which your browser reaches the server, such as http://192.168.1.5:9000
+    /// [default: the server's public URL]
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
 }
 
 /// Does it; the exit code.
 pub(crate) async fn run(args: &SignInArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let address = args.url.as_deref().map(parse_address).transpose()?;
     let request = v1::CreateSignInLinkRequest {
         project: client.project.clone(),
         read_only: args.read_only,
@@ -28,15 +35,89 @@ pub(crate) async fn run(args: &SignInArgs, client: &Client, format: Format) -> R
         .create_sign_in_link(request)
         .await?
         .into_inner();
+    let (link, hint) = link_at(&made.url, address.as_ref());
     let value = json!({
-        "url": made.url,
+        "url": link,
         "expires_at": format::time_json(made.expire_time.as_ref()),
         "read_only": args.read_only,
     });
     match format {
         // Alone, so that it can be handed on: `xdg-open "$(vigilmon sign-in)"`.
-        Format::Table => output::lines(&[made.url]),
+        Format::Table => output::lines(&[link]),
         Format::Json | Format::Yaml => output::data(format, &value),
     }
+    if let (Some(hint), Format::Table) = (hint, format) {
+        output::note(hint);
+    }
     Ok(exit::DONE)
+}
+
+/// Parses `--url`. The scheme defaults to `http`.
+fn parse_address(given: &str) -> Result<Url, Failure> {
+    let given = text::value(given).unwrap_or_default();
+    let url = match given.contains("://") {
+        true => Url::parse(given),
+        false => Url::parse(&format!("http://{given}")),
+    };
+    let is_valid = |url: &Url| matches!(url.scheme(), "http" | "https");
+    url.ok().filter(is_valid).ok_or_else(|| {
+        Failure::usage(
+            "--url is not a valid HTTP or HTTPS address",
+            "use a host and port, such as http://192.168.1.5:9000 or http://[fd00::5]:9000",
+        )
+    })
+}
+
+/// The link with the scheme, host and port of `address`, and a hint if it may not open. The path
+/// stays, because the session cookie is valid only below the path of the public URL.
+fn link_at(link: &str, address: Option<&Url>) -> (String, Option<&'static str>) {
+    let Ok(original) = Url::parse(link) else {
+        return (link.to_owned(), None);
+    };
+    let Some(address) = address else {
+        let hint = "hint: if your browser uses another host or port, add --url http://IP:PORT, or \
+                    set VIGILMON_PUBLIC_URL on the server";
+        let is_local = original.domain() == Some("localhost");
+        return (link.to_owned(), is_local.then_some(hint));
+    };
+    let hint = "hint: the server accepts this hostname only if it is in VIGILMON_PUBLIC_URL; set \
+                that variable on the server, or use an IP address";
+    let is_unknown = |name: &str| name != "localhost" && Some(name) != original.domain();
+    let origin = address.origin().ascii_serialization();
+    (
+        format!("{origin}{}", &original[Position::BeforePath..]),
+        address.domain().is_some_and(is_unknown).then_some(hint),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LINK: &str = "http://localhost:8440/ops/sign-in/secret";
+
+    #[test]
+    fn an_address_replaces_only_the_origin_of_the_link() {
+        for (given, origin) in [
+            ("localhost:9000", "http://localhost:9000"),
+            (" 192.168.1.5 ", "http://192.168.1.5"),
+            ("HTTPS://[fd00::5]:9000/ops/", "https://[fd00::5]:9000"),
+        ] {
+            let address = parse_address(given).unwrap();
+            let expected = format!("{origin}/ops/sign-in/secret");
+            assert_eq!(link_at(LINK, Some(&address)), (expected, None));
+        }
+        for invalid in ["", "ftp://host", "host:port", "fd00::5"] {
+            assert_eq!(parse_address(invalid).unwrap_err().code, exit::USAGE);
+        }
+    }
+
+    #[test]
+    fn a_link_that_may_not_open_has_a_hint() {
+        assert!(link_at(LINK, None).1.unwrap().contains("--url"));
+        assert_eq!(link_at("https://example.org/sign-in/secret", None).1, None);
+        let name = parse_address("nas.lan:8440").unwrap();
+        let hint = link_at(LINK, Some(&name)).1.unwrap();
+        assert!(hint.contains("VIGILMON_PUBLIC_URL"), "{hint}");
+    }
 }
