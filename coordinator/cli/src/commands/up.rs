@@ -22,7 +22,8 @@ use vigilmon_common::schedule::Limits;
 use vigilmon_coordinator::app::{App, Coordinator, Local};
 use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
 use vigilmon_coordinator::engine::{Actor, Handle};
-use vigilmon_coordinator::options::{Flags, Options};
+use vigilmon_coordinator::health;
+use vigilmon_coordinator::options::{DaemonFlags, Flags, Options};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::settings::all_over;
 use vigilmon_runtime::signals::Signals;
@@ -37,6 +38,7 @@ use crate::output;
 
 pub(super) mod daemons;
 mod demo;
+mod surroundings;
 mod welcome;
 
 /// Run a coordinator and one agent per region in a single process
@@ -79,15 +81,24 @@ pub(crate) struct UpArgs {
         env = "VIGILMON_FILE"
     )]
     files: Vec<PathBuf>,
+    /// Listen address for metrics without authentication [default: disabled]
+    #[arg(long, value_name = "ADDR", env = "VIGILMON_METRICS")]
+    metrics: Option<String>,
+    /// Check that the server running with these settings is alive (exit code 0 if so, 1 if not)
+    #[arg(long)]
+    health: bool,
 }
 
 /// Runs until a signal; the exit code.
 pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let mut problems = Problems::none();
-    let checked = args
-        .flags
-        .check(&args.regions)
-        .map_err(|found| problems.extend(found));
+    let flags = DaemonFlags {
+        flags: args.flags.clone(),
+        regions: args.regions.clone(),
+        metrics: args.metrics.clone(),
+        ..DaemonFlags::default()
+    };
+    let checked = flags.check().map_err(|found| problems.extend(found));
     let given = all_over("--references", &args.references, Vec::new());
     let references = references::read(&given, &mut problems);
     let (options, logging) = match checked {
@@ -97,10 +108,13 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
             return Ok(exit::USAGE);
         }
     };
+    if args.health {
+        return check_health(&options).map(|()| exit::DONE);
+    }
     if args.demo && !options.http.ip().is_loopback() {
         output::error(
             "--demo requires a loopback address because the demo page has no sign-in",
-            "use 127.0.0.1 for --http, or remove --demo",
+            "use 127.0.0.1 for --http (VIGILMON_HTTP) and --grpc (VIGILMON_GRPC), or remove --demo",
         );
         return Ok(exit::USAGE);
     }
@@ -125,6 +139,12 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
             Ok(failure.code)
         }
     }
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn check_health(options: &Options) -> anyhow::Result<()> {
+    vigilmon_runtime::tls::install_provider();
+    health::check(options).await
 }
 
 /// What the files want; what is wrong with them alone is said before anything starts.

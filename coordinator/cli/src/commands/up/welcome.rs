@@ -1,63 +1,111 @@
-//! What `vigilmon up` says once it is ready.
+//! The summary that `vigilmon up` prints once it is ready.
 
-use std::io::IsTerminal;
+use std::path::Path;
 
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::name::Region;
+use vigilmon_common::shell::shell_word;
 use vigilmon_coordinator::app::App;
 
-use crate::output;
+use super::surroundings::Surroundings;
+use crate::{context, output};
 
 /// Where the values begin, and how wide a line may be.
 const INDENT: usize = 17;
 const WIDTH: usize = 80;
 
+const EXAMPLES: [&str; 2] = [
+    "monitor add my-site --http https://example.com",
+    "monitor list",
+];
+
 /// Prints where everything is.
 pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
-    let regions: Vec<&str> = regions.iter().map(Region::as_str).collect();
-    let regions = format!("{} (all on this machine)", regions.join(", "));
+    let surroundings = Surroundings::detect();
     let public = app.public_url.as_str().trim_end_matches('/');
+    let grpc = match app.grpc.ip().is_unspecified() {
+        true => format!("https://localhost:{} (all interfaces)", app.grpc.port()),
+        false => format!("https://{}", app.grpc),
+    };
     let mut lines = vec!["Vigilmon is ready.".to_owned(), String::new()];
     if app.demo.is_some() {
         lines.extend(row("Demo", &format!("{public}/demo")));
     }
     lines.extend(row("Dashboard", &format!("{public}/")));
-    lines.extend(sign_in(app));
-    lines.extend(row("gRPC", &format!("https://{}", app.grpc)));
-    lines.extend(row("Regions", &regions));
+    lines.extend(sign_in(app, surroundings));
+    lines.extend(row("gRPC", &grpc));
+    lines.extend(row("Regions", &local_regions(regions)));
     lines.extend(row("Can reach", &reaches(addresses)));
     lines.extend(row("Data directory", &app.data.display().to_string()));
-    let context = app.context.display();
-    lines.extend([
-        String::new(),
-        "In another terminal:".to_owned(),
-        format!("  export VIGILMON_CONTEXT={context}"),
-        "  vigilmon monitor add my-site --http https://example.com".to_owned(),
-        "  vigilmon monitor list".to_owned(),
-        String::new(),
-        "Press Ctrl-C to stop. Your data is kept for the next start.".to_owned(),
-    ]);
+    lines.push(String::new());
+    lines.extend(next_steps(&app.context, surroundings));
     output::lines(&lines);
 }
 
-/// A link that signs in, for whoever sits at the terminal; a file or a pipe is read by others.
-fn sign_in(app: &App) -> Vec<String> {
-    if !std::io::stdout().is_terminal() {
-        return Vec::new();
-    }
-    match app.sign_in_link() {
-        Ok(link) => {
-            let mut lines = row("Sign in", "single-use link, valid for 10 minutes:");
-            lines.push(format!("    {link}"));
-            lines
+/// The link is a credential, so it is printed only where no log stores it.
+fn sign_in(app: &App, surroundings: Surroundings) -> Vec<String> {
+    let (text, below) = match surroundings {
+        Surroundings::Terminal => match app.sign_in_link() {
+            Ok(link) => ("single-use link, valid for 10 minutes:", link),
+            Err(error) => return row("Sign in", &format!("{error:#}")),
+        },
+        Surroundings::Log | Surroundings::Container(_) => {
+            let command = command(&app.context, surroundings, "sign-in");
+            ("to get a single-use link, run:", command)
         }
-        Err(error) => row("Sign in", &format!("{error:#}")),
+    };
+    let mut lines = row("Sign in", text);
+    lines.push(format!("    {below}"));
+    lines
+}
+
+fn next_steps(context: &Path, surroundings: Surroundings) -> Vec<String> {
+    let mut lines = vec!["In another terminal:".to_owned()];
+    let example = |arguments: &str| match surroundings {
+        Surroundings::Terminal | Surroundings::Log => format!("  vigilmon {arguments}"),
+        Surroundings::Container(_) => format!("  {}", command(context, surroundings, arguments)),
+    };
+    if !matches!(surroundings, Surroundings::Container(_)) {
+        lines.push(format!("  export VIGILMON_CONTEXT={}", quoted(context)));
+    }
+    lines.extend(EXAMPLES.map(example));
+    let last = match surroundings {
+        Surroundings::Terminal => "Press Ctrl-C to stop. Your data is kept for the next start.",
+        Surroundings::Log => "Your data is kept for the next start.",
+        Surroundings::Container(_) => "Keep the data directory on a volume to preserve your data.",
+    };
+    lines.extend([String::new(), last.to_owned()]);
+    lines
+}
+
+/// A command that reaches this server from any directory.
+fn command(context: &Path, surroundings: Surroundings, arguments: &str) -> String {
+    let exec = match surroundings {
+        Surroundings::Container(exec) => format!("{exec} "),
+        Surroundings::Terminal | Surroundings::Log => String::new(),
+    };
+    match context == Path::new(context::SYSTEM) {
+        true => format!("{exec}vigilmon {arguments}"),
+        false => format!("{exec}vigilmon {arguments} --context {}", quoted(context)),
+    }
+}
+
+fn quoted(path: &Path) -> String {
+    shell_word(&path.to_string_lossy())
+}
+
+fn local_regions(regions: &[Region]) -> String {
+    let names: Vec<&str> = regions.iter().map(Region::as_str).collect();
+    match names.as_slice() {
+        [name] => format!("{name} (on this machine)"),
+        names => format!("{} (all on this machine)", names.join(", ")),
     }
 }
 
 fn reaches(addresses: &AddressPolicy) -> String {
     match addresses.allowed() {
-        [] => "public addresses only".to_owned(),
+        [] => "public addresses only; to allow private networks, set VIGILMON_ALLOW_NET=private"
+            .to_owned(),
         nets => {
             let nets: Vec<String> = nets.iter().map(ToString::to_string).collect();
             format!("public addresses and {}", nets.join(", "))
@@ -85,6 +133,23 @@ fn row(label: &str, value: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_names_the_context_file_unless_the_cli_finds_it() {
+        let container = Surroundings::Container("docker exec NAME");
+        assert_eq!(
+            command(Path::new(context::SYSTEM), container, "sign-in"),
+            "docker exec NAME vigilmon sign-in"
+        );
+        assert_eq!(
+            command(
+                Path::new("/my data/context.toml"),
+                Surroundings::Log,
+                "sign-in"
+            ),
+            "vigilmon sign-in --context '/my data/context.toml'"
+        );
+    }
 
     #[test]
     fn a_long_value_goes_on_below_itself() {
