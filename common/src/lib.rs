@@ -19,6 +19,7 @@ pub mod heartbeat;
 pub mod id;
 pub mod identity;
 pub mod incident;
+pub mod join_token;
 pub mod monitor;
 pub mod name;
 pub mod notify;
