@@ -21,6 +21,7 @@ mod door;
 mod heartbeats;
 mod observe;
 mod past;
+mod provision;
 mod status_pages;
 mod uptime;
 

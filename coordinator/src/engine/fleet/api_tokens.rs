@@ -102,7 +102,7 @@ impl Fleet {
         Ok(record)
     }
 
-    async fn save_api_token(
+    pub(super) async fn save_api_token(
         &mut self,
         by: &Actor,
         action: &str,
@@ -120,7 +120,7 @@ impl Fleet {
         Ok(())
     }
 
-    fn free_label(&self, label: &str, now: Time) -> Result<(), CommandError> {
+    pub(super) fn free_label(&self, label: &str, now: Time) -> Result<(), CommandError> {
         // Who reads the audit log must be able to tell tokens from what acts without one.
         let own = [Actor::coordinator(), Actor::slug_ping()];
         let is_own = own.iter().any(|actor| actor.name == label);

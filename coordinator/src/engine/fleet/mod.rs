@@ -39,6 +39,7 @@ mod heartbeats;
 mod monitors;
 mod own_downtime;
 mod ping_urls;
+mod provision;
 mod quarantine;
 mod references;
 mod regions;

@@ -24,7 +24,6 @@ impl Fleet {
         label: String,
         ttl: Option<Duration>,
     ) -> Result<(AgentTokenRecord, String), Failure> {
-        self.add_region(by, region.clone()).await?;
         let now = self.context.clock.now();
         let secret = random::token(token::AGENT_PREFIX);
         let (at, bytes) = random::for_id(now);
@@ -37,6 +36,18 @@ impl Fleet {
             expires_at: ttl.map(|ttl| now + ttl),
             revoked_at: None,
         };
+        self.add_agent_token(by, &record).await?;
+        Ok((record, secret))
+    }
+
+    /// Stores a new agent token, and creates its region if necessary.
+    pub(super) async fn add_agent_token(
+        &mut self,
+        by: &Actor,
+        record: &AgentTokenRecord,
+    ) -> Result<(), Failure> {
+        self.add_region(by, record.region.clone()).await?;
+        let now = self.context.clock.now();
         let object = format!("agent_token {}", record.id);
         let detail = format!("region {}", record.region);
         let changes = vec![
@@ -52,7 +63,7 @@ impl Fleet {
         ];
         self.commit(changes).await?;
         self.directory.write().put_agent_token(record.clone());
-        Ok((record, secret))
+        Ok(())
     }
 
     pub(crate) async fn revoke_agent_token(
