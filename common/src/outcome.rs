@@ -66,6 +66,9 @@ pub enum OutcomeKind {
 }
 
 impl OutcomeKind {
+    /// Every kind.
+    pub const ALL: [Self; 4] = [Self::Up, Self::Degraded, Self::Down, Self::Inconclusive];
+
     /// The word for it in JSON, metrics and tables.
     #[must_use]
     pub const fn as_str(self) -> &'static str {

@@ -1,7 +1,7 @@
 //! What Prometheus may scrape. Label sets are bounded: regions, outcomes and channels are few.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use prometheus_client::encoding::EncodeLabelSet;
@@ -13,11 +13,16 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
+use crate::store::DeliveryResult;
+
 mod heartbeats;
 mod http;
+mod snapshot;
 
 pub use heartbeats::{Heartbeats, PingCounters, PingLabel};
 pub use http::HttpMetrics;
+pub(crate) use snapshot::Snapshot;
+use snapshot::{Exported, saturate};
 
 /// Labels of `vigilmon_results_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
@@ -65,13 +70,14 @@ pub struct IncidentLabels {
 pub struct AgentLabels {
     /// The region's id.
     pub region: String,
-    /// `connected` or `lost`.
+    /// `connected`, `lost` or `revoked`.
     pub state: &'static str,
 }
 
 /// All metrics of a coordinator.
 pub struct Metrics {
     registry: Registry,
+    exported: Mutex<Exported>,
     /// Results stored, by region and outcome.
     pub results: Family<ResultLabels, Counter>,
     /// How long a group takes from its first result to its acknowledgement.
@@ -130,6 +136,7 @@ impl Metrics {
             check_now_refused: Gauge::default(),
             check_now_undelivered: Gauge::default(),
             registry: Registry::default(),
+            exported: Mutex::default(),
         };
         registry.register(
             "results",
@@ -154,7 +161,11 @@ impl Metrics {
         registry.register("monitors", "Monitors by status", made.monitors.clone());
         made.heartbeats.register(&mut registry);
         registry.register("incidents_open", "Open incidents", made.incidents.clone());
-        registry.register("region_agents", "Agents by region", made.agents.clone());
+        registry.register(
+            "region_agents",
+            "Agents by region and state",
+            made.agents.clone(),
+        );
         registry.register(
             "agent_lateness_seconds",
             "Longest check start delay in the latest reports of connected agents",
@@ -179,7 +190,34 @@ impl Metrics {
             region: region.to_owned(),
             outcome,
         };
+        let mut exported = self.exported();
         self.results.get_or_create(&labels).inc_by(count);
+        exported.regions.insert(labels.region);
+    }
+
+    pub(crate) fn count_notification(&self, channel: String, result: DeliveryResult) {
+        let result = result.as_str();
+        let labels = NotificationLabels { channel, result };
+        let mut exported = self.exported();
+        self.notifications.get_or_create(&labels).inc();
+        exported.channels.insert(labels.channel);
+    }
+
+    /// Replaces the numbers of pending notifications. Channels that are not listed have none.
+    pub(crate) fn set_outbox_pending(&self, pending: Vec<(String, usize)>) {
+        let mut exported = self.exported();
+        self.outbox_pending.clear();
+        for (channel, count) in pending {
+            let labels = ChannelLabel { channel };
+            self.outbox_pending
+                .get_or_create(&labels)
+                .set(saturate(count));
+            exported.channels.insert(labels.channel);
+        }
+    }
+
+    fn exported(&self) -> MutexGuard<'_, Exported> {
+        self.exported.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes how long a group took.

@@ -7,6 +7,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
+use vigilmon_common::outcome::OutcomeKind;
 
 /// Labels of `vigilmon_agent_checks_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
@@ -41,6 +42,10 @@ impl Metrics {
         let (checks, [connected, monitors, running, unacked, dropped]) =
             (Family::default(), std::array::from_fn(|_| Gauge::default()));
         let family: &Family<OutcomeLabel, Counter> = &checks;
+        // `increase()` misses the first increment of a counter that did not exist before.
+        for outcome in OutcomeKind::ALL.map(OutcomeKind::as_str) {
+            drop(family.get_or_create(&OutcomeLabel { outcome }));
+        }
         registry.register(
             "agent_checks",
             "Completed checks, by outcome",
@@ -91,5 +96,19 @@ impl Metrics {
         // Writing to a string does not fail.
         let _ = encode(&mut text, &self.registry);
         text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_outcome_is_exported_before_the_first_check() {
+        let text = Metrics::new("eu").render();
+        for outcome in ["up", "degraded", "down", "inconclusive"] {
+            let sample = format!("vigilmon_agent_checks_total{{outcome=\"{outcome}\"}} 0\n");
+            assert!(text.contains(&sample), "{text}");
+        }
     }
 }

@@ -27,7 +27,8 @@ pub enum Status {
 }
 
 impl Status {
-    const ALL: [Self; 5] = [
+    /// Every status.
+    pub const ALL: [Self; 5] = [
         Self::Up,
         Self::Degraded,
         Self::Down,

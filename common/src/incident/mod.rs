@@ -47,6 +47,11 @@ pub enum Scope {
     System,
 }
 
+impl Scope {
+    /// Every scope.
+    pub const ALL: [Self; 3] = [Self::Global, Self::Regional, Self::System];
+}
+
 /// Where an incident stands.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum IncidentStatus {

@@ -124,6 +124,9 @@ pub enum Severity {
 }
 
 impl Severity {
+    /// Every severity, lowest first.
+    pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
+
     /// The word for it in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {

@@ -5,6 +5,7 @@ mod deliveries;
 mod fleet;
 mod heartbeats;
 mod incidents;
+mod metrics;
 mod monitors;
 mod regions;
 mod scene;

@@ -29,7 +29,7 @@ use super::attempt::{Attempt, Senders};
 use super::mailbox::{Event, Mailbox, Waiting};
 use super::outbox::Outbox;
 use super::record::{records, subject};
-use crate::metrics::{ChannelLabel, Metrics, NotificationLabels};
+use crate::metrics::Metrics;
 use crate::store::postgres::Lease;
 use crate::store::{DeliveryRecord, StateStore};
 
@@ -384,24 +384,14 @@ impl Worker {
             let Some(channel) = self.name(record.channel) else {
                 continue;
             };
-            let result = record.result.as_str();
-            let labels = NotificationLabels { channel, result };
-            self.metrics.notifications.get_or_create(&labels).inc();
+            self.metrics.count_notification(channel, record.result);
         }
     }
 
     fn gauge(&self) {
-        for (id, pending) in self.machine.pending() {
-            let Some(channel) = self.name(id) else {
-                continue;
-            };
-            let pending = i64::try_from(pending).unwrap_or(i64::MAX);
-            let gauge = self
-                .metrics
-                .outbox_pending
-                .get_or_create(&ChannelLabel { channel });
-            gauge.set(pending);
-        }
+        let pending = self.machine.pending();
+        let named = pending.filter_map(|(id, count)| Some((self.name(id)?, count)));
+        self.metrics.set_outbox_pending(named.collect());
     }
 }
 

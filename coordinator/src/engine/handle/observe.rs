@@ -1,8 +1,5 @@
 //! What the engine shows of itself, and how it lets agents go.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
 use tokio::sync::oneshot;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::id::Epoch;
@@ -10,9 +7,10 @@ use vigilmon_common::session::messages::Leave;
 
 use super::Handle;
 use crate::engine::command::CommandError;
+use crate::engine::directory::AgentState;
 use crate::engine::events::{WatchError, Watcher};
 use crate::engine::owner::ShardMessage;
-use crate::metrics::{AgentLabels, IncidentLabels, StatusLabel};
+use crate::metrics::Snapshot;
 use crate::store::PendingId;
 
 impl Handle {
@@ -35,57 +33,43 @@ impl Handle {
     /// # Errors
     /// The engine is stopping.
     pub async fn render_metrics(&self) -> Result<String, CommandError> {
-        let metrics = &self.context.metrics;
-        let mut monitors: BTreeMap<&'static str, i64> = BTreeMap::new();
-        for view in self.views(None).await?.values() {
-            *monitors.entry(view.status.as_str()).or_default() += 1;
-        }
-        metrics.monitors.clear();
-        for (status, count) in monitors {
-            metrics
-                .monitors
-                .get_or_create(&StatusLabel { status })
-                .set(count);
-        }
-        let heartbeats = &metrics.heartbeats.by_status;
-        heartbeats.clear();
+        let views = self.views(None).await?;
+        let incidents = self.incidents(true).into_iter();
+        let (check_now_refused, check_now_undelivered) = self.context.dispatch.refused();
+        let mut snapshot = Snapshot {
+            monitors: views.values().map(|view| view.status).collect(),
+            open_incidents: incidents.map(|open| (open.scope, open.severity)).collect(),
+            check_now_refused,
+            check_now_undelivered,
+            ..Snapshot::default()
+        };
         for summary in self.heartbeats.statuses.read().values() {
-            let status = summary.status.as_str();
-            heartbeats.get_or_create(&StatusLabel { status }).inc();
+            snapshot.heartbeats.push(summary.status);
         }
-        metrics.incidents.clear();
-        for incident in self.incidents(true) {
-            let labels = IncidentLabels {
-                scope: incident.scope.as_str(),
-                severity: incident.severity.as_str(),
-            };
-            metrics.incidents.get_or_create(&labels).inc();
+        self.add_directory_to(&mut snapshot);
+        Ok(self.context.metrics.render_snapshot(&snapshot))
+    }
+
+    fn add_directory_to(&self, snapshot: &mut Snapshot) {
+        let directory = self.directory.read();
+        for channel in directory.channels().values() {
+            snapshot.channels.insert(channel.name.to_string());
         }
-        metrics.agents.clear();
-        let mut lateness = Duration::ZERO;
-        for agent in self.directory.read().agents().values() {
-            let health = agent.health.as_ref().filter(|_| agent.session.is_some());
-            lateness = lateness.max(health.map_or(Duration::ZERO, |health| health.lateness_max));
-            let state = if agent.session.is_some() {
-                "connected"
-            } else {
-                "lost"
-            };
-            let region = agent.record.region.as_str().to_owned();
-            metrics
-                .agents
-                .get_or_create(&AgentLabels { region, state })
-                .inc();
+        for region in directory.regions().keys() {
+            snapshot.regions.entry(region.to_string()).or_default();
         }
-        metrics.lateness.set(lateness.as_secs_f64());
-        let (refused, undelivered) = self.context.dispatch.refused();
-        metrics
-            .check_now_refused
-            .set(i64::try_from(refused).unwrap_or(i64::MAX));
-        metrics
-            .check_now_undelivered
-            .set(i64::try_from(undelivered).unwrap_or(i64::MAX));
-        Ok(metrics.render())
+        for agent in directory.agents().values() {
+            if let Some(counts) = snapshot.regions.get_mut(agent.record.region.as_str()) {
+                match agent.state() {
+                    AgentState::Connected => counts.connected += 1,
+                    AgentState::Lost => counts.lost += 1,
+                    AgentState::Revoked => counts.revoked += 1,
+                }
+            }
+            if let Some(health) = agent.health.as_ref().filter(|_| agent.session.is_some()) {
+                snapshot.lateness = snapshot.lateness.max(health.lateness_max);
+            }
+        }
     }
 
     /// Whether everything that decides still answers: asked of each owner, after what waits there.
