@@ -196,6 +196,8 @@ fn gunicorn(port: u16) -> Plan {
     let server = Plan::new(programs::python("gunicorn"));
     // Loaded before the workers are forked, so that a reload need not wait for imports.
     let server = server.args(["--workers", "2", "--preload", "--no-control-socket"]);
+    let settings = programs::tests().join("apps/gunicorn.conf.py");
+    let server = server.args([Path::new("--config"), &settings]);
     server.args(["--bind", &format!("127.0.0.1:{port}"), "app:app"])
 }
 
