@@ -8,21 +8,32 @@ use std::path::PathBuf;
 
 use clap::Parser;
 use vigilmon_common::problem::Problems;
+use vigilmon_runtime::environment;
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 
 use crate::options::Options;
 
 mod check;
+mod token;
+
+pub use token::contains_token;
 
 /// Run checks from one region and send the results to a Vigilmon coordinator.
 #[derive(Clone, Debug, Default, Parser)]
-#[command(name = "vigilmon-agent", version, about)]
+#[command(
+    name = "vigilmon-agent",
+    version,
+    about,
+    after_help = "To connect, set VIGILMON_AGENT_TOKEN to a join token. No other setting is \
+        required.\nCreate the token with `vigilmon agent token add --region REGION --join`."
+)]
 pub struct Flags {
     /// Config file (TOML); flags and environment variables override it
     #[arg(long, value_name = "FILE", env = "VIGILMON_CONFIG")]
     pub config: Option<PathBuf>,
     /// Coordinator URL, such as https://coordinator.example.org:8441; repeat to try several in turn
+    /// [default: from the join token]
     #[arg(
         long,
         env = "VIGILMON_COORDINATOR",
@@ -30,18 +41,25 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub coordinator: Vec<String>,
-    /// Region that this agent runs checks from, such as eu-west
+    /// Region that this agent runs checks from, such as eu-west [default: from the join token]
     #[arg(long, env = "VIGILMON_REGION")]
     pub region: Option<String>,
-    /// Agent name; keep it the same across restarts [default: the hostname]
+    /// Agent name; keep it the same across restarts [default: from the join token, otherwise the
+    /// hostname]
     #[arg(long, env = "VIGILMON_NAME")]
     pub name: Option<String>,
-    /// CA certificates (PEM) for verifying the coordinator [default: the system trust store]
+    /// CA certificates (PEM) for verifying the coordinator [default: from the join token, otherwise
+    /// the system trust store]
     #[arg(long, env = "VIGILMON_CA_FILE", value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
-    /// File that contains the agent token; alternatively, set VIGILMON_AGENT_TOKEN to the token
+    /// File that contains a join token or an agent token; alternatively, set VIGILMON_AGENT_TOKEN
+    /// to the token
     #[arg(long, env = "VIGILMON_AGENT_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
+    /// Directory for the assigned monitors and undelivered results, so that checks continue after
+    /// a restart without a coordinator [default: $STATE_DIRECTORY, otherwise disabled]
+    #[arg(long, env = "VIGILMON_AGENT_DATA", value_name = "DIR")]
+    pub data: Option<PathBuf>,
     /// HTTP proxy for the connection to the coordinator, such as http://user:password@host:3128;
     /// checks never use it [default: none]
     #[arg(
@@ -59,7 +77,8 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub no_proxy: Vec<String>,
-    /// Allow checks of this private or loopback address range; repeatable [default: none]
+    /// Allow checks of these non-public networks: CIDR ranges, or `private` for all private
+    /// networks; repeatable [default: none]
     #[arg(
         long,
         env = "VIGILMON_ALLOW_NET",
@@ -104,6 +123,8 @@ pub struct Surroundings {
     pub token: Option<String>,
     /// The host's name.
     pub host_name: Option<String>,
+    /// The first directory in systemd's `STATE_DIRECTORY`.
+    pub state_directory: Option<PathBuf>,
 }
 
 impl Surroundings {
@@ -111,9 +132,11 @@ impl Surroundings {
     #[must_use]
     pub fn of_process() -> Self {
         let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+        let state = environment::var_os("STATE_DIRECTORY");
         Self {
-            token: std::env::var("VIGILMON_AGENT_TOKEN").ok(),
-            host_name: host_name.or_else(|| std::env::var("HOSTNAME").ok()),
+            token: environment::var(token::VARIABLE),
+            host_name: host_name.or_else(|| environment::var("HOSTNAME")),
+            state_directory: state.and_then(|list| std::env::split_paths(&list).next()),
         }
     }
 }
@@ -123,6 +146,8 @@ impl Surroundings {
 pub struct Plan {
     /// What the agent is told.
     pub options: Options,
+    /// The directory for local storage, if enabled.
+    pub data: Option<PathBuf>,
     /// Where metrics and probes are served, if anywhere.
     pub metrics: Option<SocketAddr>,
     /// What is logged.
@@ -138,7 +163,7 @@ impl Flags {
     /// Something is missing, malformed or cannot be read.
     pub fn check(&self, around: &Surroundings) -> Result<Plan, Problems> {
         let file = self.config.as_deref().map(Settings::read);
-        check::check(self, around, file.unwrap_or_default())
+        check::check(self, around, file.unwrap_or_default()).map_err(|all| token::mask(&all))
     }
 }
 

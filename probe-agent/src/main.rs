@@ -3,22 +3,29 @@
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use clap::Parser;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
-use vigilmon_agent::flags::{Flags, Plan, Surroundings};
-use vigilmon_agent::{Agent, Control, http};
+use vigilmon_agent::flags::{Flags, Plan, Surroundings, contains_token};
+use vigilmon_agent::{Agent, Control, Options, http};
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
 use vigilmon_runtime::terminal::{complain, misused};
-use vigilmon_runtime::{proxy, service, settings};
+use vigilmon_runtime::{environment, proxy, service, settings};
 
 fn main() -> ExitCode {
-    let flags = Flags::parse();
+    // Checked first, because the argument parser's errors quote the argument.
+    let mut arguments = std::env::args_os().skip(1);
+    if arguments.any(|argument| contains_token(&argument.to_string_lossy())) {
+        return misused(
+            "error: a token cannot be passed as an argument, where other users could read it\n \
+             hint: set VIGILMON_AGENT_TOKEN to the token, or specify a file with --token-file\n",
+        );
+    }
+    let flags: Flags = environment::parse();
     let around = Surroundings::of_process();
     let plan = match flags.check(&around) {
         Ok(plan) => plan,
@@ -75,6 +82,7 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
         None => None,
     };
     proxy::log_settings(plan.options.coordinators.proxy(), "coordinator connection");
+    let started_with = plan.options.clone();
     let agent = Agent::start(plan.options, SystemClock::shared(), &supervisor)?;
     if let Some(listener) = listener {
         http::open(listener, &agent, &supervisor);
@@ -90,7 +98,7 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
         tokio::select! {
             left = agent.left() => break left,
             () = stop.cancelled() => break None,
-            () = hangups.next() => reload(flags, around, &control, logs).await,
+            () = hangups.next() => reload(flags, around, &started_with, &control, logs).await,
         }
     };
     service::stopping();
@@ -105,10 +113,21 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
 
 /// Reads everything again and takes what may change while it runs; if anything is wrong, all stays
 /// as it was.
-async fn reload(flags: &Flags, around: &Surroundings, control: &Control, logs: &Logs) {
+async fn reload(flags: &Flags, around: &Surroundings, started_with: &Options, control: &Control, logs: &Logs) {
     service::reloading();
     let changed = async {
         let plan = flags.check(around)?;
+        let (old, new) = (started_with, &plan.options);
+        // The coordinator would reject the new token, because region and name cannot be reloaded.
+        anyhow::ensure!(
+            new.token == old.token || (new.region == old.region && new.name == old.name),
+            "the new token is for agent {} in region {}, but this is agent {} in region {}; \
+             restart the agent to use it",
+            new.name,
+            new.region,
+            old.name,
+            old.region,
+        );
         control.change(&plan.options).await?;
         logs.change(&plan.log_filter)?;
         anyhow::Ok(())

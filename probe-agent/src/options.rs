@@ -34,6 +34,7 @@ pub struct Options {
 pub struct Coordinators {
     urls: Vec<Url>,
     proxy: ProxySettings,
+    has_join_ca: bool,
 }
 
 /// An address that cannot be a coordinator's; the message says what would be one.
@@ -67,6 +68,7 @@ impl Coordinators {
         Ok(Self {
             urls,
             proxy: ProxySettings::default(),
+            has_join_ca: false,
         })
     }
 
@@ -74,6 +76,19 @@ impl Coordinators {
     #[must_use]
     pub fn with_proxy(self, proxy: ProxySettings) -> Self {
         Self { proxy, ..self }
+    }
+
+    /// Declares that the CA comes from a join token. That CA signs only the coordinators' own
+    /// certificates, so any of them is accepted at any address, including one behind NAT.
+    pub(crate) fn with_join_ca(self) -> Self {
+        Self {
+            has_join_ca: true,
+            ..self
+        }
+    }
+
+    pub(crate) const fn has_join_ca(&self) -> bool {
+        self.has_join_ca
     }
 
     /// The proxy settings.

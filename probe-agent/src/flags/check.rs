@@ -1,21 +1,19 @@
 //! The layers on each other: for each setting the flag, else the file, else the default; and what
 //! the values are.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use ipnet::IpNet;
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::join_token::JoinToken;
 use vigilmon_common::name::{InvalidName, Name, Region};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
-use vigilmon_common::text;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
-use vigilmon_runtime::tls;
-use vigilmon_runtime::{files, proxy};
+use vigilmon_runtime::{networks, proxy, tls};
 
+use super::token::{self, Token};
 use super::{Flags, Plan, Surroundings};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
@@ -32,21 +30,27 @@ pub(super) fn check(
     mut file: Settings,
 ) -> Result<Plan, Problems> {
     let mut problems = Problems::none();
+    let (token_file, variable) = (flags.token_file.as_ref(), around.token.as_deref());
+    let token = token::read(token_file, variable, file.path("token_file"), &mut problems);
+    let join = token.as_ref().and_then(Token::as_join);
     let coordinators = file.texts("coordinator");
     let coordinators = all_over("--coordinator", &flags.coordinator, coordinators);
-    let coordinators = check_coordinators(&coordinators, &mut problems);
+    let coordinators = check_coordinators(&coordinators, token.as_ref(), &mut problems);
     let region = file.text_under("--region", &flags.region, "region");
-    let region = check_region(region, &mut problems);
+    let region = check_region(region, token.as_ref(), &mut problems);
     let name = file.text_under("--name", &flags.name, "name");
-    let name = check_name(name, around, &mut problems);
-    let in_file = file.path("token_file");
-    let token = check_token(&flags.token_file, around, in_file, &mut problems);
+    let name = match (name, join.and_then(JoinToken::name)) {
+        (None, Some(bound)) => Some(bound.clone()),
+        // The token may contain a name, so an unusable hostname is not a problem yet.
+        (None, None) if token.is_none() => None,
+        (given, bound) => check_name(given, bound, around, &mut problems),
+    };
     let ca = file.path_under("--ca-file", &flags.ca_file, "ca_file");
     let ca = ca.and_then(|path| check_ca(path, &mut problems));
     let proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
     let allow = file.texts("addresses.allow");
     let allow = all_over("--allow-net", &flags.allow_net, allow);
-    let addresses = check_allow(&allow, &mut problems);
+    let addresses = AddressPolicy::new(networks::parse(&allow, &mut problems));
     let targets = file.texts("references.targets");
     let targets = all_over("--references", &flags.references, targets);
     let references = references::read(&targets, &mut problems);
@@ -60,17 +64,24 @@ pub(super) fn check(
     let log_filter = check_filter(filter, &mut problems);
     let format = file.text_under("--log-format", &flags.log_format, "log.format");
     let log_format = check_format(format, &mut problems);
+    let data = file.path_under("--data", &flags.data, "data_dir");
+    let data = data.map(|given| given.value);
     problems.extend(file.finish());
     let (Some(coordinators), Some(region), Some(name), Some(token)) =
         (coordinators, region, name, token)
     else {
         return Err(problems);
     };
+    // With --ca-file, a proxy may terminate TLS or route by SNI, so the URL's host is verified.
+    let (coordinators, ca) = match (ca, token.as_join()) {
+        (None, Some(join)) => (coordinators.with_join_ca(), Some(join.ca_pem().into_bytes())),
+        (ca, _) => (coordinators, ca),
+    };
     let options = Options {
         coordinators: coordinators.with_proxy(proxy),
         region,
         name,
-        token,
+        token: token.secret().clone(),
         ca,
         addresses,
         limits,
@@ -78,20 +89,31 @@ pub(super) fn check(
     };
     problems.or(Plan {
         options,
+        data: data.or_else(|| around.state_directory.clone()),
         metrics,
         log_filter,
         log_format,
     })
 }
 
-fn check_coordinators(given: &[Given<String>], problems: &mut Problems) -> Option<Coordinators> {
+/// Without a usable token, it is unknown whether the coordinator and the region must be set.
+fn check_coordinators(
+    given: &[Given<String>],
+    token: Option<&Token>,
+    problems: &mut Problems,
+) -> Option<Coordinators> {
+    if given.is_empty()
+        && let Token::Join(join) = token?
+    {
+        let parsed = Coordinators::parse(join.addresses());
+        return Some(parsed.expect("a join token contains only valid coordinator URLs"));
+    }
     let example = "use --coordinator https://coordinator.example.org:8441";
     let mut refuse = |place: &str, error: &InvalidCoordinator| {
         let remedy = match error {
             InvalidCoordinator::TooMuch(_) => "remove the path, query and credentials",
-            InvalidCoordinator::None
-            | InvalidCoordinator::NotAUrl(_)
-            | InvalidCoordinator::NotHttps(_) => example,
+            InvalidCoordinator::None => &format!("{example}, or use a join token"),
+            InvalidCoordinator::NotAUrl(_) | InvalidCoordinator::NotHttps(_) => example,
         };
         problems.add(place, error.to_string(), remedy);
     };
@@ -107,24 +129,41 @@ fn check_coordinators(given: &[Given<String>], problems: &mut Problems) -> Optio
     Coordinators::parse(&texts).ok()
 }
 
-fn check_region(given: Option<Given<String>>, problems: &mut Problems) -> Option<Region> {
+fn check_region(
+    given: Option<Given<String>>,
+    token: Option<&Token>,
+    problems: &mut Problems,
+) -> Option<Region> {
+    let bound = token.and_then(Token::as_join).map(JoinToken::region);
     let Some(Given { value, place }) = given else {
-        let remedy = "specify the region of the agent token, such as --region eu-west";
-        problems.add("--region", "a region is required", remedy);
-        return None;
+        if matches!(token, Some(Token::Agent(_))) {
+            let remedy = "specify the region of the agent token, such as --region eu-west, or use \
+                a join token";
+            problems.add("--region", "a region is required", remedy);
+        }
+        return bound.cloned();
     };
     let refused = |error: InvalidName| {
         problems.add(
-            place,
+            place.as_str(),
             format!("`{value}` is not a valid region"),
             error.to_string(),
         );
     };
-    Region::parse(&value).map_err(refused).ok()
+    let region = Region::parse(&value).map_err(refused).ok()?;
+    if let Some(bound) = bound.filter(|bound| **bound != region) {
+        problems.add(
+            place,
+            format!("the join token is for region {bound}, not {region}"),
+            format!("remove this setting, or create a join token with --region {region}"),
+        );
+    }
+    Some(region)
 }
 
 fn check_name(
     given: Option<Given<String>>,
+    bound: Option<&Name>,
     around: &Surroundings,
     problems: &mut Problems,
 ) -> Option<Name> {
@@ -143,56 +182,20 @@ fn check_name(
     let name = value.trim();
     let refused = |error: InvalidName| {
         problems.add(
-            place,
+            place.as_str(),
             format!("`{name}` is not a valid name"),
             error.to_string(),
         );
     };
-    Name::parse(name).map_err(refused).ok()
-}
-
-/// A flag goes over the token in the environment, and that over the file.
-fn check_token(
-    flag: &Option<PathBuf>,
-    around: &Surroundings,
-    file: Option<Given<PathBuf>>,
-    problems: &mut Problems,
-) -> Option<Secret> {
-    let remedy = "create one with `vigilmon agent token add --region REGION`";
-    let flag = flag.clone().map(|path| Given::flag("--token-file", path));
-    let given = match (flag, &around.token, file) {
-        (Some(path), _, _) | (None, None, Some(path)) => read_token(path, problems)?,
-        (None, Some(token), _) => Given::flag("VIGILMON_AGENT_TOKEN", token.clone()),
-        (None, None, None) => {
-            let message = "an agent token is required, in a file or in VIGILMON_AGENT_TOKEN";
-            problems.add("--token-file", message, remedy);
-            return None;
-        }
-    };
-    let token = text::value(&given.value).unwrap_or_default();
-    if !token.starts_with("vta_") || !token.bytes().all(|b| b.is_ascii_graphic()) {
-        // What was given is not shown: it may be a secret of another sort.
-        let message = "not a valid agent token (agent tokens start with vta_)";
-        problems.add(given.place, message, remedy);
-        return None;
+    let name = Name::parse(name).map_err(refused).ok()?;
+    if let Some(bound) = bound.filter(|bound| **bound != name) {
+        problems.add(
+            place,
+            format!("the join token is for the agent {bound}, not {name}"),
+            format!("remove this setting, or create a join token with --name {name}"),
+        );
     }
-    Some(Secret::new(token))
-}
-
-fn read_token(path: Given<PathBuf>, problems: &mut Problems) -> Option<Given<String>> {
-    let Given { value: path, place } = path;
-    match files::value(&path) {
-        Ok(value) => Some(Given { value, place }),
-        Err(error) => {
-            let message = format!("cannot read {}: {error}", path.display());
-            problems.add(
-                place,
-                message,
-                "specify a file that contains the agent token",
-            );
-            None
-        }
-    }
+    Some(name)
 }
 
 fn check_ca(given: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
@@ -205,26 +208,6 @@ fn check_ca(given: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
         its data directory";
     read.map_err(|error| problems.add(place, error.to_string(), remedy))
         .ok()
-}
-
-fn check_allow(given: &[Given<String>], problems: &mut Problems) -> AddressPolicy {
-    let mut allow = Vec::new();
-    for Given { value: text, place } in given {
-        let parsed = text.parse::<IpNet>().ok();
-        match parsed.or_else(|| text.parse().ok().map(|ip: IpAddr| ip.into())) {
-            Some(net) => allow.push(net),
-            None => {
-                let message = format!("`{text}` is not a valid address range");
-                problems.add(
-                    place.as_str(),
-                    message,
-                    "use a CIDR range such as 10.0.0.0/8, or \
-                    an IP address",
-                );
-            }
-        }
-    }
-    AddressPolicy::new(allow)
 }
 
 fn check_checks(given: Option<Given<String>>, problems: &mut Problems) -> Limits {

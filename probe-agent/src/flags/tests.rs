@@ -2,10 +2,13 @@ use vigilmon_common::schedule::Limits;
 
 use super::*;
 
+mod join;
+
 fn token(text: &str) -> Surroundings {
     Surroundings {
         token: Some(text.to_owned()),
         host_name: Some("probe-7\n".to_owned()),
+        state_directory: None,
     }
 }
 
@@ -48,10 +51,10 @@ fn everything_that_is_wrong_is_said_at_once() {
         .map(|p| p.field.as_str())
         .collect();
     let expected = [
+        "--token-file",
         "--coordinator",
         "--region",
         "--name",
-        "--token-file",
         "--ca-file",
         "--allow-net",
         "--checks",
@@ -62,18 +65,37 @@ fn everything_that_is_wrong_is_said_at_once() {
 }
 
 #[test]
-fn what_is_missing_is_named_with_its_remedy() {
-    let problems = parse(&[]).check(&Surroundings::default()).unwrap_err();
-    let text = problems.to_string();
-    assert_eq!(problems.as_slice().len(), 4, "{text}");
-    for needed in [
-        "--coordinator",
-        "--region",
-        "--name",
-        "VIGILMON_AGENT_TOKEN",
-    ] {
-        assert!(text.contains(needed), "{text}");
-    }
+fn an_agent_token_requires_a_coordinator_a_region_and_a_name() {
+    let around = Surroundings {
+        host_name: None,
+        ..token("vta_0123")
+    };
+    let problems = parse(&[]).check(&around).unwrap_err();
+    let fields: Vec<_> = problems.as_slice().iter().map(|p| &p.field).collect();
+    assert_eq!(fields, ["--coordinator", "--region", "--name"]);
+    assert!(problems.to_string().contains("or use a join token"));
+}
+
+#[test]
+fn the_data_directory_comes_from_the_flag_then_the_file_then_systemd() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("agent.toml");
+    std::fs::write(&path, "data_dir = \"state\"\n").unwrap();
+    let config = format!("--config={}", path.display());
+    let data = |arguments: &[&str], state: Option<&str>| {
+        let around = Surroundings {
+            state_directory: state.map(PathBuf::from),
+            ..token("vta_0123")
+        };
+        let required = ["--coordinator=https://localhost:8441", "--region=eu-west"];
+        let flags = parse(&[&required[..], arguments].concat());
+        flags.check(&around).unwrap().data
+    };
+    assert_eq!(data(&[], None), None);
+    assert_eq!(data(&[], Some("/systemd")), Some("/systemd".into()));
+    let in_file = directory.path().join("state");
+    assert_eq!(data(&[&config], Some("/systemd")), Some(in_file));
+    assert_eq!(data(&[&config, "--data=/flag"], None), Some("/flag".into()));
 }
 
 #[test]
@@ -148,7 +170,7 @@ fn a_file_is_understood_and_flags_go_over_it() {
 fn all_that_is_wrong_with_a_file_is_said_at_once_with_its_lines() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("agent.toml");
-    let text = "coordinator = [\n\"http://a\",\n\"fish\"]\nregion = \"EU\"\ndata_dir = \"/x\"\n\
+    let text = "coordinator = [\n\"http://a\",\n\"fish\"]\nregion = \"EU\"\ndata_dri = \"/x\"\n\
                 token_file = \"nowhere\"\n[limits]\nchecks = \"many\"\n[metrics]\nlisten = \"x\"\n";
     std::fs::write(&path, text).unwrap();
     let flags = parse(&[&format!("--config={}", path.display()), "--name=p-1"]);
@@ -158,7 +180,7 @@ fn all_that_is_wrong_with_a_file_is_said_at_once_with_its_lines() {
         "2: coordinator",
         "3: coordinator",
         "4: region",
-        "5: data_dir",
+        "5: data_dri",
         "6: token_file",
         "8: limits.checks",
         "10: metrics.listen",

@@ -11,6 +11,7 @@ use tonic::codegen::{BoxFuture, Service};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use url::{Host, Url};
+use vigilmon_common::join_token;
 use vigilmon_common::proxy::{Proxy, authority};
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_runtime::proxy::{self, TunnelError};
@@ -32,6 +33,9 @@ const MESSAGE_MAX: usize = 4 * 1024 * 1024;
 
 /// What to do about a certificate of an authority that is not trusted.
 const CA_REMEDY: &str = "set --ca-file to `ca.pem` from the coordinator's data directory";
+/// The same, if the CA comes from a join token.
+const JOIN_CA_REMEDY: &str = "use a join token created by this coordinator, or set --ca-file if \
+    a proxy terminates TLS or routes by SNI";
 
 /// What cannot be used to reach a coordinator.
 #[derive(Debug, thiserror::Error)]
@@ -54,6 +58,7 @@ pub enum InvalidLink {
 pub(crate) struct Dialer {
     endpoints: Vec<(Endpoint, Option<Tunnel>)>,
     token: MetadataValue<Ascii>,
+    has_join_ca: bool,
     attempts: usize,
 }
 
@@ -63,6 +68,7 @@ pub(crate) struct Road {
     endpoint: Endpoint,
     tunnel: Option<Tunnel>,
     token: MetadataValue<Ascii>,
+    has_join_ca: bool,
 }
 
 /// Connects to one coordinator through a proxy. TLS runs inside the tunnel.
@@ -106,11 +112,12 @@ impl Dialer {
             })
         };
         let endpoints: Result<_, InvalidLink> = urls
-            .map(|url| Ok((endpoint(url, options.ca.as_deref())?, tunnel(url))))
+            .map(|url| Ok((endpoint(url, options)?, tunnel(url))))
             .collect();
         Ok(Self {
             endpoints: endpoints?,
             token,
+            has_join_ca: options.coordinators.has_join_ca(),
             attempts: 0,
         })
     }
@@ -123,6 +130,7 @@ impl Dialer {
             endpoint,
             tunnel,
             token: self.token.clone(),
+            has_join_ca: self.has_join_ca,
         }
     }
 }
@@ -145,7 +153,7 @@ impl Road {
                 if root_cause(&error).is::<TunnelError>() {
                     innermost(&error)
                 } else {
-                    self.with_proxy_name(why(&error))
+                    self.with_proxy_name(why(&error, self.has_join_ca))
                 }
             })?;
         Ok(AgentServiceClient::new(channel)
@@ -180,17 +188,19 @@ impl Road {
     }
 }
 
-fn endpoint(url: &Url, ca: Option<&[u8]>) -> Result<Endpoint, InvalidLink> {
+fn endpoint(url: &Url, options: &Options) -> Result<Endpoint, InvalidLink> {
     let invalid = |error: &(dyn std::error::Error + 'static)| InvalidLink::Tls {
         url: url.to_string(),
         error: innermost(error),
     };
     let mut config = ClientTlsConfig::new();
-    config = match ca {
+    config = match &options.ca {
         Some(pem) => config.ca_certificate(Certificate::from_pem(pem)),
         None => config.with_native_roots(),
     };
-    if let Some(Host::Ipv6(ip)) = url.host() {
+    if options.coordinators.has_join_ca() {
+        config = config.domain_name(join_token::SERVER_NAME);
+    } else if let Some(Host::Ipv6(ip)) = url.host() {
         // The URI has it in brackets, which no certificate has.
         config = config.domain_name(ip.to_string());
     }
@@ -206,8 +216,12 @@ fn endpoint(url: &Url, ca: Option<&[u8]>) -> Result<Endpoint, InvalidLink> {
 }
 
 /// Why a coordinator cannot be reached, with the remedy where it is one of its settings.
-fn why(error: &(dyn std::error::Error + 'static)) -> String {
+fn why(error: &(dyn std::error::Error + 'static), has_join_ca: bool) -> String {
     match tls::refused_name(error) {
+        _ if has_join_ca && tls::is_of_unknown_authority(error) => format!(
+            "the coordinator's certificate is not signed by the CA in the join token; \
+             {JOIN_CA_REMEDY}"
+        ),
         Some(name) => format!(
             "the coordinator's certificate is not valid for {name}; {}",
             tls::NAME_REMEDY

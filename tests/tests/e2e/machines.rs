@@ -78,8 +78,10 @@ impl Agent {
         fs::write(at("agent.token"), token).unwrap();
         fs::copy(of.data().join("ca.pem"), at("ca.pem")).unwrap();
         let settings = shipped("agent.toml")
+            .replace("#coordinator =", "coordinator =")
+            .replace("#ca_file =", "ca_file =")
             .replace("coordinator.example.org", address)
-            .replace("region = \"eu-west\"", &format!("region = \"{region}\""));
+            .replace("#region = \"eu-west\"", &format!("region = \"{region}\""));
         assert!(settings.contains(address) && settings.contains(region));
         fs::write(at("agent.toml"), settings).unwrap();
         let process = Plan::new(programs::vigilmon("vigilmon-agent"))
