@@ -287,7 +287,9 @@ impl Session<'_> {
         let (now, mut refused) = (self.sim.wall(), Vec::new());
         let batch = batch_from_wire(wire, self.id, now).unwrap();
         let seq = batch.end_seq() - 1;
-        let results = self.end.judge().usable(batch, now, &mut refused);
+        let engine = &self.coordinator.engine;
+        let accepts = |monitor| engine.is_checked_from(monitor, &self.region);
+        let results = self.end.judge().usable_for(accepts, batch, now, &mut refused);
         self.coordinator
             .engine
             .backfill(&self.region, results.clone())

@@ -30,6 +30,18 @@ impl Judge {
     /// The results of a batch that can be used, by our clock and under the agent's id; the others
     /// are pushed on `refused`.
     pub fn usable(&self, batch: Batch, now: Time, refused: &mut Vec<Refused>) -> Vec<CheckResult> {
+        self.usable_for(|monitor| self.assigned.contains(&monitor), batch, now, refused)
+    }
+
+    /// Like [`Judge::usable`], but `accepts` decides which monitors are valid. Backfill uses this,
+    /// because a monitor may have been reassigned while the agent was disconnected.
+    pub fn usable_for(
+        &self,
+        accepts: impl Fn(MonitorId) -> bool,
+        batch: Batch,
+        now: Time,
+        refused: &mut Vec<Refused>,
+    ) -> Vec<CheckResult> {
         let Batch {
             first_seq,
             sent,
@@ -57,7 +69,11 @@ impl Judge {
             let seq = number(refused);
             result.agent = self.agent;
             result.started = left - sent.since(result.started);
-            let why = self.why_not(result, now);
+            let why = if accepts(result.monitor) {
+                self.why_not(result, now)
+            } else {
+                Some(RefusedWhy::MonitorGone)
+            };
             refused.extend(why.map(|why| Refused { seq, why }));
             why.is_none()
         });
@@ -66,9 +82,6 @@ impl Judge {
     }
 
     fn why_not(&self, result: &CheckResult, now: Time) -> Option<RefusedWhy> {
-        if !self.assigned.contains(&result.monitor) {
-            return Some(RefusedWhy::MonitorGone);
-        }
         if now.since(result.started) > KEPT_FOR {
             return Some(RefusedWhy::TooOld);
         }

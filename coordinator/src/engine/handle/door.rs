@@ -1,7 +1,7 @@
 //! What the agents' door asks.
 
 use tokio::sync::{mpsc, oneshot};
-use vigilmon_common::id::{AgentId, SessionId};
+use vigilmon_common::id::{AgentId, MonitorId, SessionId};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::Reason;
 use vigilmon_common::result::CheckResult;
@@ -145,6 +145,14 @@ impl Handle {
         ticket.stored(no);
         ticket.applied();
         Ok(())
+    }
+
+    /// Whether the monitor exists and includes the region, whichever agent it is assigned to.
+    #[must_use]
+    pub fn is_checked_from(&self, monitor: MonitorId, region: &Region) -> bool {
+        let directory = self.directory.read();
+        let monitor = directory.monitor_by_id(monitor);
+        monitor.is_some_and(|monitor| monitor.spec.regions.contains(region))
     }
 
     /// A vote summary, or a part of it.

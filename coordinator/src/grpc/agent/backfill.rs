@@ -106,7 +106,8 @@ async fn store(
     let batch = batch.map_err(|invalid| malformed(&invalid))?;
     let seq = batch.end_seq() - 1;
     let mut refused = Vec::new();
-    let usable = judge.usable(batch, now, &mut refused);
+    let accepts = |monitor| service.engine.is_checked_from(monitor, region);
+    let usable = judge.usable_for(accepts, batch, now, &mut refused);
     if !usable.is_empty() {
         let stored = service.engine.backfill(region, usable).await;
         stored.map_err(error::status)?;

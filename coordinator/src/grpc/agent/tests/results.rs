@@ -49,6 +49,48 @@ async fn the_first_failing_result_makes_the_other_regions_check_now() {
     assert!(matches!(asked, Target::Monitor { monitor: of, .. } if of == monitor));
 }
 
+async fn backfill(agent: &mut Agent, welcome: &Welcome, results: Vec<CheckResult>) -> v1::Ack {
+    let open = v1::BackfillOpen {
+        session: welcome.session.as_bytes().to_vec().into(),
+    };
+    let messages = [
+        v1::backfill_message::Message::Open(open),
+        v1::backfill_message::Message::Results(batch_to_wire(&agent.batch(1, results))),
+    ];
+    let messages = messages.map(|message| v1::BackfillMessage {
+        message: Some(message),
+    });
+    let request = bearing(&agent.token, tokio_stream::iter(messages));
+    let mut acks = agent.client.backfill(request).await.unwrap().into_inner();
+    let ack = tokio::time::timeout(PATIENCE, acks.message()).await;
+    ack.unwrap().unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn a_backfill_may_contain_any_monitor_of_the_agents_region_and_no_other() {
+    let house = House::build().await;
+    let mut tokens = Vec::new();
+    for region in ["us-east", "us-east", "us-east", "eu-west"] {
+        tokens.push((region, house.token(region).await.1));
+    }
+    let monitor = house.monitor(&["us-east"]).await;
+    let (mut agents, mut assigned) = (Vec::new(), 0);
+    for (region, token) in &tokens {
+        let (mut agent, welcome) = house.agent(token, region, boot(1)).await;
+        agent.assignment().await;
+        agents.push((*region, agent, welcome));
+    }
+    for (region, agent, welcome) in &mut agents {
+        assigned += house.engine.snapshot(welcome.agent).await.unwrap().monitors.len();
+        let deleted = MonitorId::from_bytes([9; 16]);
+        let results = vec![agent.result(monitor, down()), agent.result(deleted, down())];
+        let ack = backfill(agent, welcome, results).await;
+        let expected = if *region == "us-east" { 1 } else { 2 };
+        assert_eq!(ack.refused.len(), expected, "{region}");
+    }
+    assert_eq!((assigned, house.stored(monitor).await), (2, 3));
+}
+
 #[tokio::test]
 async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
     let house = House::build().await;
@@ -61,22 +103,7 @@ async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
     };
     let mut failed = agent.result(monitor, down());
     failed.meaning = assignment.meaning;
-    let open = v1::BackfillOpen {
-        session: welcome.session.as_bytes().to_vec().into(),
-    };
-    let messages = [
-        v1::backfill_message::Message::Open(open),
-        v1::backfill_message::Message::Results(batch_to_wire(&agent.batch(1, vec![failed]))),
-    ];
-    let messages = messages.map(|message| v1::BackfillMessage {
-        message: Some(message),
-    });
-    let request = bearing(&agent.token, tokio_stream::iter(messages));
-    let mut acks = agent.client.backfill(request).await.unwrap().into_inner();
-    let ack = tokio::time::timeout(PATIENCE, acks.message())
-        .await
-        .unwrap();
-    assert_eq!(ack.unwrap().unwrap().seq, 1);
+    assert_eq!(backfill(&mut agent, &welcome, vec![failed]).await.seq, 1);
     assert_eq!(house.stored(monitor).await, 1);
     let view = house.engine.view(monitor).await.unwrap();
     assert!(view.failing_since.is_none() && view.regions[0].outcome.is_none());
