@@ -1,6 +1,7 @@
 //! What a running agent can be asked and told by the process around it.
 
 use tokio::sync::{mpsc, oneshot};
+use vigilmon_common::redact::Secret;
 
 use crate::link::{Dialer, InvalidLink};
 use crate::options::Options;
@@ -13,8 +14,8 @@ pub(crate) const ORDERS_MAX: usize = 4;
 pub(crate) enum Order {
     /// Says that it is alive.
     Answer(oneshot::Sender<()>),
-    /// Dials so from now on.
-    Dial(Box<Dialer>),
+    /// Connects with this dialer, which presents this token, from now on.
+    Dial(Box<Dialer>, Secret),
 }
 
 /// The way to a running agent; cheap to clone.
@@ -40,7 +41,10 @@ impl Control {
     pub async fn change(&self, options: &Options) -> Result<(), InvalidLink> {
         let dialer = Box::new(Dialer::new(options)?);
         // An error says that the agent has ended.
-        let _ = self.0.send(Order::Dial(dialer)).await;
+        let _ = self
+            .0
+            .send(Order::Dial(dialer, options.token.clone()))
+            .await;
         Ok(())
     }
 }

@@ -11,8 +11,10 @@ mod metrics;
 mod options;
 pub mod probe;
 mod runner;
+mod storage;
 mod time;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
@@ -35,6 +37,7 @@ use check::{Checker, CheckerError};
 use link::Dialer;
 use probe::Probe;
 use runner::{Parts, Runner, STOP_WITHIN};
+use storage::Storage;
 use time::AgentClock;
 
 /// A running agent.
@@ -67,6 +70,20 @@ impl Agent {
         clock: SharedClock,
         supervisor: &Supervisor,
     ) -> Result<Self, StartError> {
+        Self::start_with_storage(options, None, clock, supervisor)
+    }
+
+    /// Like [`Agent::start`], with local storage in `data`, if given. An unusable directory only
+    /// causes a warning.
+    ///
+    /// # Errors
+    /// The same as for [`Agent::start`].
+    pub fn start_with_storage(
+        options: Options,
+        data: Option<PathBuf>,
+        clock: SharedClock,
+        supervisor: &Supervisor,
+    ) -> Result<Self, StartError> {
         tls::install_provider();
         let checker = Checker::new(check::Options {
             region: options.region.clone(),
@@ -74,7 +91,7 @@ impl Agent {
             extra_roots: Vec::new(),
         })?;
         let probe = WithReferences::new(checker, options.references.clone());
-        let agent = Self::start_with(options, probe.clone(), clock, supervisor)?;
+        let agent = Self::launch(options, data, probe.clone(), clock, supervisor)?;
         let stop = agent.tasks.stop_token();
         agent
             .tasks
@@ -95,6 +112,16 @@ impl Agent {
         clock: SharedClock,
         supervisor: &Supervisor,
     ) -> Result<Self, InvalidLink> {
+        Self::launch(options, None, probe, clock, supervisor)
+    }
+
+    fn launch(
+        options: Options,
+        data: Option<PathBuf>,
+        probe: impl Probe,
+        clock: SharedClock,
+        supervisor: &Supervisor,
+    ) -> Result<Self, InvalidLink> {
         tls::install_provider();
         let dialer = Dialer::new(&options)?;
         let tasks = supervisor.child();
@@ -103,9 +130,12 @@ impl Agent {
         let metrics = Arc::new(Metrics::new(options.region.as_str()));
         info!(agent = %options.name, region = %options.region, "agent starting");
         let capabilities = probe.capabilities().into_iter();
+        let clock = AgentClock::start(clock);
+        let storage = data.and_then(|path| Storage::start(path, &options, clock.clone()));
         let runner = Runner::new(Parts {
             probe,
-            clock: AgentClock::start(clock),
+            clock,
+            storage,
             dialer,
             settings: Settings {
                 name: options.name,

@@ -83,7 +83,8 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
     };
     proxy::log_settings(plan.options.coordinators.proxy(), "coordinator connection");
     let started_with = plan.options.clone();
-    let agent = Agent::start(plan.options, SystemClock::shared(), &supervisor)?;
+    let agent =
+        Agent::start_with_storage(plan.options, plan.data, SystemClock::shared(), &supervisor)?;
     if let Some(listener) = listener {
         http::open(listener, &agent, &supervisor);
     }
@@ -113,7 +114,13 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
 
 /// Reads everything again and takes what may change while it runs; if anything is wrong, all stays
 /// as it was.
-async fn reload(flags: &Flags, around: &Surroundings, started_with: &Options, control: &Control, logs: &Logs) {
+async fn reload(
+    flags: &Flags,
+    around: &Surroundings,
+    started_with: &Options,
+    control: &Control,
+    logs: &Logs,
+) {
     service::reloading();
     let changed = async {
         let plan = flags.check(around)?;

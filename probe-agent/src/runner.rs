@@ -29,6 +29,7 @@ use crate::control::Order;
 use crate::link::{Backfill, Connection, Dialer, Event, Happened};
 use crate::metrics::Metrics;
 use crate::probe::Probe;
+use crate::storage::{self, Storage};
 use crate::time::AgentClock;
 use checks::{Ended, Made, OVERDUE_EVERY, Underway};
 use warnings::Warnings;
@@ -58,6 +59,7 @@ pub(crate) struct Parts<P> {
     pub(crate) probe: P,
     pub(crate) clock: AgentClock,
     pub(crate) dialer: Dialer,
+    pub(crate) storage: Option<Storage>,
     pub(crate) settings: agent::Settings,
     pub(crate) limits: schedule::Limits,
     pub(crate) addresses: AddressPolicy,
@@ -72,6 +74,7 @@ pub(crate) struct Runner<P> {
     probe: Arc<P>,
     clock: AgentClock,
     dialer: Dialer,
+    storage: Option<Storage>,
     addresses: AddressPolicy,
     supervisor: Supervisor,
     status: watch::Sender<Status>,
@@ -101,6 +104,7 @@ enum Turn {
     Link(Event),
     Checked(Ended),
     Ordered(Order),
+    Storage(storage::Event),
     Time,
     Overdue,
     Stop,
@@ -114,6 +118,7 @@ impl<P: Probe> Runner<P> {
             probe: Arc::new(parts.probe),
             clock: parts.clock,
             dialer: parts.dialer,
+            storage: parts.storage,
             addresses: parts.addresses,
             supervisor: parts.supervisor,
             status: parts.status,
@@ -141,6 +146,9 @@ impl<P: Probe> Runner<P> {
             let turn = self.select(&stop).await;
             self.apply(turn);
         }
+        if let Some(storage) = self.storage.take() {
+            storage.close(&self.session, self.clock.now().wall).await;
+        }
         self.close().await;
     }
 
@@ -151,6 +159,7 @@ impl<P: Probe> Runner<P> {
             event = self.events.recv() => event.map_or(Turn::Time, Turn::Link),
             Some(ended) = self.checks.join_next_with_id() => Turn::Checked(ended),
             Some(order) = self.orders.recv() => Turn::Ordered(order),
+            Some(event) = Storage::event(self.storage.as_mut()) => Turn::Storage(event),
             () = tokio::time::sleep(sleep) => Turn::Time,
             () = self.overdue.as_mut(), if !self.underway.is_empty() => Turn::Overdue,
             () = stop.cancelled(), if self.stopping.is_none() => Turn::Stop,
@@ -162,11 +171,14 @@ impl<P: Probe> Runner<P> {
         let after = |at: Duration| at.saturating_sub(now.monotonic);
         let schedule = self.scheduler.next_wake().map(after);
         let session = self.session.next_wake().map(|at| at.since(now.wall));
+        let storage = self.storage.as_ref();
+        let storage = storage.and_then(|storage| storage.next_wake(&self.session, now.wall));
+        let storage = storage.map(|at| at.since(now.wall));
         let end = self.stopping.map(|since| after(since + STOP_WITHIN));
         let patience = self.stopping.map(|since| after(since + CHECKS_END_WITHIN));
         let patience = patience.filter(|left| !left.is_zero());
         let schedule = schedule.filter(|_| self.stopping.is_none());
-        [schedule, session, end, patience]
+        [schedule, session, storage, end, patience]
             .into_iter()
             .flatten()
             .min()
@@ -186,12 +198,21 @@ impl<P: Probe> Runner<P> {
             }
             // Whoever asked may have gone.
             Turn::Ordered(Order::Answer(reply)) => drop(reply.send(())),
-            Turn::Ordered(Order::Dial(dialer)) => {
+            Turn::Ordered(Order::Dial(dialer, token)) => {
                 let is_new = !self.dialer.has_token_of(&dialer);
                 self.dialer = *dialer;
+                if is_new && let Some(storage) = &mut self.storage {
+                    storage.change_token(&token);
+                }
                 // The present session stands by the former token, which may be revoked next.
                 if is_new && self.connection.is_some() {
                     self.lost(false, "reconnecting with the new token");
+                }
+            }
+            Turn::Storage(event) => {
+                let (storage, now) = (self.storage.as_mut(), self.clock.now().wall);
+                if let Some(saved) = storage.and_then(|storage| storage.on(event, now)) {
+                    self.session(agent::Input::Restored(saved));
                 }
             }
             Turn::Time => {
@@ -202,7 +223,14 @@ impl<P: Probe> Runner<P> {
             Turn::Stop => {
                 info!(running = self.underway.len(), "stopping");
                 self.stopping = Some(self.clock.now().monotonic);
+                // The service manager may kill the process before it has finished stopping.
+                if let Some(storage) = &mut self.storage {
+                    storage.expedite();
+                }
             }
+        }
+        if let Some(storage) = &mut self.storage {
+            storage.save(&self.session, self.clock.now().wall);
         }
         self.publish();
     }
@@ -310,7 +338,7 @@ impl<P: Probe> Runner<P> {
         };
         let waited = self.clock.now().monotonic.saturating_sub(since);
         let checks_ended = self.underway.is_empty() || waited >= CHECKS_END_WITHIN;
-        // Buffered results exist only in memory, so wait for a reconnection if one is possible.
+        // Wait for a reconnection even with local storage, because the agent may never restart.
         let settled = self.session.unacked() == 0 || self.status.borrow().left.is_some();
         waited >= STOP_WITHIN || (checks_ended && settled)
     }

@@ -31,6 +31,7 @@ use crate::session::messages::{Ack, AgentMessage, Batch, CoordinatorMessage, Gap
 use crate::time::Time;
 
 mod asked;
+mod checkpoints;
 mod control;
 mod held;
 mod link;
@@ -38,17 +39,21 @@ mod reconnect;
 mod result_queue;
 mod results;
 mod retained;
+mod saved;
 mod summaries;
 
 pub use asked::{RunNow, WAITING_MAX, WAITS_FOR, What};
+pub use checkpoints::{Checkpoint, Checkpoints, RESULTS_INTERVAL, RETRY_INTERVAL};
 pub use held::{Change, MONITORS_MAX, Upsert};
 pub use retained::{KEEP_ACKED, Limits};
+pub use saved::{Saved, SavedAssignment};
 
 use asked::Waiting;
 use held::Held;
 use link::Link;
 use reconnect::Reconnect;
 use retained::Retained;
+use saved::Contact;
 use summaries::Summaries;
 
 /// Results in one message.
@@ -120,6 +125,8 @@ pub enum Input {
         /// A random fraction in `0.0..1.0`.
         jitter: f64,
     },
+    /// The state of an earlier process was loaded from local storage.
+    Restored(Saved),
     /// Time has passed.
     Tick,
 }
@@ -160,6 +167,9 @@ pub struct AgentEnd {
     epoch: Option<Epoch>,
     ttl: Duration,
     away_since: Option<Time>,
+    contact: Contact,
+    /// A saved assignment that has been neither applied nor superseded.
+    fallback: Option<SavedAssignment>,
 }
 
 impl AgentEnd {
@@ -177,6 +187,8 @@ impl AgentEnd {
             epoch: None,
             ttl: ASSIGNMENT_TTL,
             away_since: Some(now),
+            contact: Contact::Expected,
+            fallback: None,
         }
     }
 
@@ -197,8 +209,10 @@ impl AgentEnd {
             }
             Input::BackfillAcked(ack) => self.backfill_acked(&ack, now, out),
             Input::BackfillEnded { jitter } => self.backfill_ended(jitter, now),
+            Input::Restored(saved) => self.restore(saved, now),
             Input::Tick => {}
         }
+        self.fall_back(now, out);
         self.due(now, out);
     }
 

@@ -74,7 +74,10 @@ pub(super) fn check(
     };
     // With --ca-file, a proxy may terminate TLS or route by SNI, so the URL's host is verified.
     let (coordinators, ca) = match (ca, token.as_join()) {
-        (None, Some(join)) => (coordinators.with_join_ca(), Some(join.ca_pem().into_bytes())),
+        (None, Some(join)) => (
+            coordinators.with_join_ca(),
+            Some(join.ca_pem().into_bytes()),
+        ),
         (ca, _) => (coordinators, ca),
     };
     let options = Options {

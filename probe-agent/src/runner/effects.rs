@@ -98,6 +98,13 @@ impl<P: Probe> Runner<P> {
     }
 
     fn put_in_force(&mut self, change: Change) {
+        if change.is_restored() {
+            let monitors = change.upserts.len();
+            info!(
+                monitors,
+                "checking saved monitors until the coordinator is reachable"
+            );
+        }
         let mut rejects = change.rejects;
         let mut upserts = Vec::with_capacity(change.upserts.len());
         let mut removes = change.removes;

@@ -289,7 +289,10 @@ impl Session<'_> {
         let seq = batch.end_seq() - 1;
         let engine = &self.coordinator.engine;
         let accepts = |monitor| engine.is_checked_from(monitor, &self.region);
-        let results = self.end.judge().usable_for(accepts, batch, now, &mut refused);
+        let results = self
+            .end
+            .judge()
+            .usable_for(accepts, batch, now, &mut refused);
         self.coordinator
             .engine
             .backfill(&self.region, results.clone())

@@ -7,6 +7,7 @@ use super::asked::Asked;
 use super::held::{Change, Misfit};
 use super::link::{Link, Up};
 use super::reconnect::fraction_of;
+use super::saved::Contact;
 use super::{AgentEnd, Effect, SUMMARY_MAX, WELCOME_WAIT};
 use crate::id::MonitorId;
 use crate::session::assignment::Position;
@@ -28,7 +29,7 @@ impl AgentEnd {
             protocols: PROTOCOLS,
             capabilities: self.settings.capabilities.clone(),
             region: self.settings.region.clone(),
-            have: self.held.position(),
+            have: self.held.reported(),
             waiting: self.retained.waiting(now),
             clock: now,
         })));
@@ -48,6 +49,11 @@ impl AgentEnd {
             retry_at: now + wait,
         };
         self.away_since.get_or_insert(now);
+        if refused {
+            self.contact = Contact::Rejected;
+        } else if self.contact == Contact::Expected {
+            self.contact = Contact::Failed;
+        }
         self.retained.disconnected();
         self.held.disconnected();
         self.waiting.clear();
@@ -76,12 +82,13 @@ impl AgentEnd {
         self.link = Link::Up(Up::new(welcome, now));
         self.reconnect.stands();
         self.away_since = None;
+        self.contact = Contact::Expected;
         self.ttl = welcome.assignment_ttl;
         if self.epoch.is_some_and(|known| known != welcome.epoch) {
             self.retained.resend_acked();
         }
         self.epoch = Some(welcome.epoch);
-        match (welcome.sync, self.held.position()) {
+        match (welcome.sync, self.held.reported()) {
             (Sync::Resume, Some(applied)) => self.acknowledge(applied, out),
             (Sync::Resume, None) => self.need_snapshot(out),
             (Sync::Snapshot, _) => self.held.await_snapshot(),
@@ -183,9 +190,8 @@ impl AgentEnd {
             }
             Leave::Replaced | Leave::Revoked => {
                 self.link = Link::Stopped;
-                let change = self.held.lapse();
-                self.summaries.forget(&change.removes);
-                out.push(Effect::Apply(change));
+                self.contact = Contact::Rejected;
+                self.lapse(out);
                 out.push(Effect::Disconnect);
                 out.push(Effect::Stop(why));
             }
@@ -214,10 +220,15 @@ impl AgentEnd {
         }
         let lapsed = self.away_since.is_some_and(|at| now.since(at) >= self.ttl);
         if lapsed && self.held.position().is_some() {
-            let change = self.held.lapse();
-            self.summaries.forget(&change.removes);
-            out.push(Effect::Apply(change));
+            self.lapse(out);
         }
+    }
+
+    /// Stops all checks.
+    pub(super) fn lapse(&mut self, out: &mut Vec<Effect>) {
+        let change = self.held.lapse();
+        self.summaries.forget(&change.removes);
+        out.push(Effect::Apply(change));
     }
 
     fn pulse(&self, now: Time, out: &mut Vec<Effect>) {
@@ -225,7 +236,7 @@ impl AgentEnd {
         self.send(
             AgentMessage::Pulse(Pulse {
                 clock: now,
-                have: self.held.position(),
+                have: self.held.reported(),
                 health: Health {
                     unacked,
                     ..Health::default()

@@ -6,7 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::MonitorId;
+use crate::id::{Epoch, MonitorId};
+use crate::identity::AssignmentDigest;
 use crate::schedule::Assignment;
 use crate::session::assignment::{Assigned, Delta, Position, Reject, RejectWhy, digest};
 
@@ -14,6 +15,13 @@ use crate::session::assignment::{Assigned, Delta, Position, Reject, RejectWhy, d
 pub const MONITORS_MAX: usize = 100_000;
 /// How many rejects one message tells; whoever reads more has seen what is wrong.
 const REJECTS_MAX: usize = 1000;
+/// The position of an assignment from local storage. No store has this epoch.
+const RESTORED: Position = Position {
+    scope: 0,
+    epoch: Epoch::from_bytes([0; 16]),
+    revision: 0,
+    digest: AssignmentDigest::EMPTY,
+};
 
 /// A message that does not fit what the agent holds.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -30,6 +38,14 @@ pub struct Change {
     pub removes: Vec<MonitorId>,
     /// What the session itself rejected, of what came with this.
     pub rejects: Vec<Reject>,
+}
+
+impl Change {
+    /// Whether the monitors come from local storage instead of a coordinator.
+    #[must_use]
+    pub fn is_restored(&self) -> bool {
+        self.position == Some(RESTORED)
+    }
 }
 
 /// A monitor to check from now on.
@@ -73,6 +89,31 @@ impl Held {
 
     pub(super) const fn position(&self) -> Option<Position> {
         self.position
+    }
+
+    pub(super) fn is_restored(&self) -> bool {
+        self.position == Some(RESTORED)
+    }
+
+    /// The position to report to the coordinator. A restored assignment has none, because it lacks
+    /// the monitors that the previous process could not read, and must be replaced by a snapshot.
+    pub(super) fn reported(&self) -> Option<Position> {
+        self.position.filter(|_| !self.is_restored())
+    }
+
+    /// The monitors that this version can read.
+    pub(super) fn known(&self) -> impl Iterator<Item = &Assignment> {
+        self.monitors.values().filter_map(known)
+    }
+
+    /// Fills an empty assignment from local storage.
+    pub(super) fn restore(&mut self, monitors: Vec<Assignment>) -> Change {
+        self.position = Some(RESTORED);
+        let mut change = self.empty_change();
+        for assignment in monitors {
+            self.put(assignment.into(), None, &mut change);
+        }
+        change
     }
 
     pub(super) fn get(&self, monitor: MonitorId) -> Option<&Assigned> {
@@ -197,7 +238,7 @@ impl Held {
         }
     }
 
-    fn digest_after(&self, delta: &Delta, held: Position) -> crate::identity::AssignmentDigest {
+    fn digest_after(&self, delta: &Delta, held: Position) -> AssignmentDigest {
         let mut digest = held.digest;
         let mut touched = BTreeMap::new();
         for &monitor in &delta.removes {

@@ -53,6 +53,10 @@ impl ResultQueue {
         self.items.front()
     }
 
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &CheckResult> {
+        self.items.iter()
+    }
+
     pub(super) fn push(&mut self, result: CheckResult) {
         self.items.push_back(result);
     }

@@ -14,6 +14,7 @@ mod asked;
 mod assignment;
 mod connecting;
 mod results;
+mod saved;
 
 struct Bench {
     end: AgentEnd,

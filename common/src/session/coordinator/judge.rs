@@ -30,7 +30,12 @@ impl Judge {
     /// The results of a batch that can be used, by our clock and under the agent's id; the others
     /// are pushed on `refused`.
     pub fn usable(&self, batch: Batch, now: Time, refused: &mut Vec<Refused>) -> Vec<CheckResult> {
-        self.usable_for(|monitor| self.assigned.contains(&monitor), batch, now, refused)
+        self.usable_for(
+            |monitor| self.assigned.contains(&monitor),
+            batch,
+            now,
+            refused,
+        )
     }
 
     /// Like [`Judge::usable`], but `accepts` decides which monitors are valid. Backfill uses this,

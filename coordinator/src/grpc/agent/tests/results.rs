@@ -81,7 +81,13 @@ async fn a_backfill_may_contain_any_monitor_of_the_agents_region_and_no_other() 
         agents.push((*region, agent, welcome));
     }
     for (region, agent, welcome) in &mut agents {
-        assigned += house.engine.snapshot(welcome.agent).await.unwrap().monitors.len();
+        assigned += house
+            .engine
+            .snapshot(welcome.agent)
+            .await
+            .unwrap()
+            .monitors
+            .len();
         let deleted = MonitorId::from_bytes([9; 16]);
         let results = vec![agent.result(monitor, down()), agent.result(deleted, down())];
         let ack = backfill(agent, welcome, results).await;
