@@ -4,7 +4,6 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::Parser;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::public_url;
@@ -13,7 +12,7 @@ use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
 use vigilmon_runtime::terminal::{complain, misused};
-use vigilmon_runtime::{service, settings};
+use vigilmon_runtime::{environment, service, settings};
 
 use crate::app::{Coordinator, Local};
 use crate::arguments::{Arguments, Instead};
@@ -23,7 +22,7 @@ use crate::{copy, health, restore};
 /// The whole program, from its arguments to its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments: Arguments = environment::parse();
     match &arguments.instead {
         Some(Instead::Restore(args)) => {
             return exit_code(restore::run(args).map(|said| complain(&said)));

@@ -255,6 +255,10 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
 fn url_for_people(options: &Options, http: SocketAddr) -> Result<Url, url::ParseError> {
     let certificate = options.http_certificate.as_ref();
     let scheme = certificate.map_or("http", |_| "https");
-    let own = || Url::parse(&format!("{scheme}://{http}"));
+    let host = match http.ip().is_unspecified() {
+        true => format!("localhost:{}", http.port()),
+        false => http.to_string(),
+    };
+    let own = || Url::parse(&format!("{scheme}://{host}"));
     options.public_url.clone().map_or_else(own, Ok)
 }

@@ -10,7 +10,7 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url};
 use vigilmon_runtime::files;
-use vigilmon_runtime::proxy;
+use vigilmon_runtime::{networks, proxy};
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 
@@ -48,7 +48,7 @@ pub(super) fn check(
     let (regions, display_names) = regions(&daemon.regions, &mut file, &mut problems);
     let allow = file.texts("addresses.allow");
     let allow = all_over("--allow-net", &flags.allow_net, allow);
-    let allow_net = parse::networks(&allow, &mut problems);
+    let allow_net = networks::parse(&allow, &mut problems);
     let mut proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
     let remote_dns = file.truth("proxy.remote_dns").map(|given| given.value);
     proxy.remote_dns = flags.proxy_remote_dns.or(remote_dns).unwrap_or(false);

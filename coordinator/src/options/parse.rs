@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 
-use ipnet::IpNet;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::server_names::{self, GIVEN_MAX};
@@ -80,28 +79,6 @@ pub(super) fn server_names(texts: &[Given<String>], problems: &mut Problems) -> 
         problems.add(first.place.as_str(), message, remedy);
     }
     names
-}
-
-pub(super) fn networks(texts: &[Given<String>], problems: &mut Problems) -> Vec<IpNet> {
-    let parse = |text: &String| {
-        let net = text.parse::<IpNet>().ok();
-        net.or_else(|| text.parse::<std::net::IpAddr>().ok().map(IpNet::from))
-    };
-    let mut nets = Vec::new();
-    for Given { value: text, place } in texts {
-        match parse(text) {
-            Some(net) => nets.push(net),
-            None => {
-                let remedy = "use CIDR notation, such as 10.0.0.0/8";
-                problems.add(
-                    place.as_str(),
-                    format!("`{text}` is not a valid network"),
-                    remedy,
-                );
-            }
-        }
-    }
-    nets
 }
 
 pub(super) fn format(given: &Given<String>, problems: &mut Problems) -> Format {
