@@ -30,6 +30,7 @@ mod election;
 mod embedded;
 mod listeners;
 mod process;
+mod provision;
 mod term;
 
 use process::Process;

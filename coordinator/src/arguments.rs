@@ -4,6 +4,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::copy::CopyArgs;
+use crate::init::InitArgs;
 use crate::options::DaemonFlags;
 use crate::restore::RestoreArgs;
 use crate::store::FORMAT;
@@ -40,6 +41,8 @@ pub struct Arguments {
 /// What is done instead of running.
 #[derive(Debug, Subcommand)]
 pub enum Instead {
+    /// Create the keys, an admin token and a join token per region, keeping any that exist
+    Init(InitArgs),
     /// Restore a backup into an empty data directory (stop the coordinator first)
     Restore(RestoreArgs),
     /// Move all data to or from PostgreSQL (stop all coordinators first)

@@ -16,6 +16,7 @@ use vigilmon_runtime::{environment, service, settings};
 
 use crate::app::{Coordinator, Local};
 use crate::arguments::{Arguments, Instead};
+use crate::init::Init;
 use crate::options::{DaemonFlags, Options};
 use crate::{copy, health, restore};
 
@@ -24,6 +25,12 @@ use crate::{copy, health, restore};
 pub fn main() -> ExitCode {
     let arguments: Arguments = environment::parse();
     match &arguments.instead {
+        Some(Instead::Init(args)) => {
+            return match args.check() {
+                Ok(checked) => exit_code(init(&checked)),
+                Err(problems) => misused(&settings::complaint("vigilmon-coordinator", &problems)),
+            };
+        }
         Some(Instead::Restore(args)) => {
             return exit_code(restore::run(args).map(|said| complain(&said)));
         }
@@ -35,7 +42,11 @@ pub fn main() -> ExitCode {
         }
         None => {}
     }
-    let (options, logging) = match arguments.daemon.check() {
+    let checked = match arguments.health {
+        true => arguments.daemon.check_running(),
+        false => arguments.daemon.check(),
+    };
+    let (options, logging) = match checked {
         Ok(checked) => checked,
         Err(problems) => return misused(&settings::complaint("vigilmon-coordinator", &problems)),
     };
@@ -65,6 +76,16 @@ fn exit_code(done: anyhow::Result<()>) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn init(init: &Init<'_>) -> anyhow::Result<()> {
+    let report = init.run().await?;
+    std::io::stdout().write_all(report.summary.as_bytes())?;
+    for warning in &report.warnings {
+        complain(&format!("warning: {warning}\n"));
+    }
+    Ok(())
 }
 
 #[tokio::main]
@@ -101,7 +122,7 @@ async fn serve(daemon: &DaemonFlags, options: Options, logs: &Logs) -> anyhow::R
 /// as it was.
 fn reload(daemon: &DaemonFlags, app: &Coordinator, logs: &Logs) {
     service::reloading();
-    let changed = daemon.check().map_err(anyhow::Error::from);
+    let changed = daemon.check_running().map_err(anyhow::Error::from);
     let changed = changed.and_then(|(options, logging)| {
         logs.change(&logging.filter)?;
         app.change(&options);

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use crate::secret::{self, SecretKey};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::{Authority, CA_FILE, CA_KEY_FILE};
+use crate::volume;
 
 pub(crate) const FILES: [&str; 3] = [secret::FILE, CA_FILE, CA_KEY_FILE];
 /// The gRPC server certificate in the data directory. Every start writes it, and a restore does not.
@@ -24,20 +25,31 @@ pub(crate) struct Keys {
 impl Keys {
     /// The keys of a folder; those that are missing are made.
     pub(crate) fn open(folder: &Path) -> anyhow::Result<Self> {
-        let unusable = || {
-            format!(
-                "cannot use {} as the key directory; make this user its owner, or set --keys",
-                folder.display()
-            )
+        let unusable = |error| {
+            let cause = volume::explain_unwritable(folder, &error);
+            anyhow::anyhow!("cannot use the key directory {}: {cause}", folder.display())
         };
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(folder)
-            .with_context(unusable)?;
-        let folder = folder.canonicalize().with_context(unusable)?;
+            .map_err(unusable)?;
+        let folder = folder.canonicalize().map_err(unusable)?;
         // Coordinators that share the folder may start together. Not every file system has locks.
         let _lock = File::open(&folder).inspect(|folder| drop(folder.lock()));
+        let is_missing = |name: &&str| matches!(folder.join(name).try_exists(), Ok(false));
+        let missing: Vec<_> = FILES.into_iter().filter(is_missing).collect();
+        if !missing.is_empty()
+            && let Err(error) = volume::check_writable(&folder)
+        {
+            anyhow::bail!(
+                "cannot create {} in the key directory {}: {}. Alternatively, provide the keys, \
+                 which `vigilmon-coordinator init` creates",
+                missing.join(", "),
+                folder.display(),
+                volume::explain_unwritable(&folder, &error)
+            );
+        }
         Ok(Self {
             secret: SecretKey::open(&folder)?,
             authority: Authority::open(&folder)?,

@@ -23,7 +23,7 @@ use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
 
 mod check;
-mod parse;
+pub(crate) mod parse;
 
 /// Where the HTTP server listens by default.
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
@@ -56,6 +56,10 @@ pub struct Flags {
     /// Directory with secret.key, ca.pem and ca.key [default: the data directory]
     #[arg(long, value_name = "DIR", env = "VIGILMON_KEYS")]
     pub keys: Option<PathBuf>,
+    /// Directory with admin.token and REGION.token files to register, as created by
+    /// `vigilmon-coordinator init` [default: none]
+    #[arg(long, value_name = "DIR", env = "VIGILMON_PROVISION")]
+    pub provision: Option<PathBuf>,
     /// If the history store is missing, start with an empty history instead of failing
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_ALLOW_MISSING_HISTORY")]
     pub allow_missing_history: bool,
@@ -86,10 +90,11 @@ pub struct Flags {
     )]
     pub grpc_names: Vec<String>,
     /// External URL of the web UI, used in links; it can include a path
-    /// [default: the --http address]
+    /// [default: the --http address, with localhost for 0.0.0.0 or ::]
     #[arg(long, value_name = "URL", env = "VIGILMON_PUBLIC_URL")]
     pub public_url: Option<String>,
-    /// Allow connections to these non-public networks, such as 10.0.0.0/8
+    /// Allow connections to these non-public networks: CIDR ranges such as 10.0.0.0/8, or `private`
+    /// for all private networks
     #[arg(
         long,
         value_name = "CIDR",
@@ -224,6 +229,8 @@ pub struct Options {
     pub store: Option<DatabaseUrl>,
     /// The folder of the keys; `None`: the data folder.
     pub keys: Option<PathBuf>,
+    /// The directory with token files that the leader registers.
+    pub provision: Option<PathBuf>,
     /// Whether a missing embedded history store is replaced with an empty one.
     pub allow_missing_history: bool,
     /// The free disk space below which a system incident opens.
@@ -303,7 +310,7 @@ impl Flags {
             regions: regions.to_vec(),
             ..DaemonFlags::default()
         };
-        check::check(&flags, Settings::default())
+        flags.check()
     }
 }
 
@@ -313,8 +320,24 @@ impl DaemonFlags {
     /// # Errors
     /// Something is wrong; all of it is listed, with the flag or the line of the file.
     pub fn check(&self) -> Result<(Options, Logging), Problems> {
-        let file = self.config.as_deref().map(Settings::read);
-        check::check(self, file.unwrap_or_default())
+        check::check(self, self.config_file())
+    }
+
+    /// Like [`Self::check`], for a coordinator that is already running. It logs and skips invalid
+    /// token files, so they must not fail a health check or a reload.
+    ///
+    /// # Errors
+    /// Some settings are invalid. All of them are listed.
+    pub fn check_running(&self) -> Result<(Options, Logging), Problems> {
+        let (checked, problems) = check::settings(self, self.config_file());
+        problems.or(checked)
+    }
+
+    fn config_file(&self) -> Settings {
+        self.config
+            .as_deref()
+            .map(Settings::read)
+            .unwrap_or_default()
     }
 }
 

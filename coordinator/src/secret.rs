@@ -8,7 +8,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ use vigilmon_runtime::random;
 use zeroize::Zeroizing;
 
 use crate::store::{Seal, SealError};
+use crate::volume;
 
 /// The key's file within the data folder.
 pub const FILE: &str = "secret.key";
@@ -52,15 +53,16 @@ struct Inner {
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     /// The file cannot be read or made.
-    #[error("cannot use {}: {error}; make the user that runs Vigilmon the owner of the file", .path.display())]
+    #[error("cannot use {}: {}", .path.display(), volume::explain_unreadable(.path, .error))]
     File {
         /// Which file.
         path: PathBuf,
         /// What is wrong.
         error: io::Error,
     },
-    /// Others may read it.
-    #[error("{} is accessible to other users (mode {mode:03o}); run `chmod 600 {}`", .path.display(), .path.display())]
+    /// Other users, or a group that this process is not in, have access to it.
+    #[error("{} is accessible to other users (mode {mode:03o}); run `chmod 600 {}`, or in \
+         Kubernetes mount the Secret with `defaultMode: 0440` and set securityContext.fsGroup", .path.display(), .path.display())]
     Exposed {
         /// Which file.
         path: PathBuf,
@@ -207,8 +209,9 @@ fn read(path: &Path) -> Result<Zeroizing<[u8; KEY_LEN]>, KeyError> {
         error,
     };
     let file = File::open(path).map_err(failed)?;
-    let mode = file.metadata().map_err(failed)?.permissions().mode() & 0o777;
-    if mode & 0o077 != 0 {
+    let metadata = file.metadata().map_err(failed)?;
+    let mode = metadata.mode() & 0o777;
+    if is_exposed(mode, volume::is_own_group(metadata.gid())) {
         let path = path.to_owned();
         return Err(KeyError::Exposed { path, mode });
     }
@@ -217,6 +220,27 @@ fn read(path: &Path) -> Result<Zeroizing<[u8; KEY_LEN]>, KeyError> {
     parse(&text).ok_or_else(|| KeyError::Foreign {
         path: path.to_owned(),
     })
+}
+
+/// Kubernetes grants access to volumes through a group of the process (`fsGroup`).
+const fn is_exposed(mode: u32, is_own_group: bool) -> bool {
+    let forbidden = if is_own_group { 0o007 } else { 0o077 };
+    mode & forbidden != 0
+}
+
+/// The contents of a key file with a new random key.
+pub(crate) fn new_key_file() -> Zeroizing<String> {
+    encode(&Zeroizing::new(random::bytes::<KEY_LEN>()))
+}
+
+/// Whether the text is a valid key file.
+pub(crate) fn is_key_file(text: &str) -> bool {
+    parse(text.as_bytes()).is_some()
+}
+
+fn encode(key: &[u8; KEY_LEN]) -> Zeroizing<String> {
+    let digits: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+    Zeroizing::new(format!("{HEADER}{digits}\n"))
 }
 
 fn parse(text: &[u8]) -> Option<Zeroizing<[u8; KEY_LEN]>> {
@@ -237,8 +261,7 @@ fn parse(text: &[u8]) -> Option<Zeroizing<[u8; KEY_LEN]>> {
 /// Writes the key under another name and moves it: there is never half a key. Durable when it
 /// returns, for what it seals will be.
 fn create(path: &Path, key: &[u8; KEY_LEN]) -> io::Result<()> {
-    let digits: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
-    let text = Zeroizing::new(format!("{HEADER}{digits}\n"));
+    let text = encode(key);
     let draft = path.with_extension("key.new");
     let _ = fs::remove_file(&draft);
     let mut file = OpenOptions::new()

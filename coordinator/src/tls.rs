@@ -15,7 +15,10 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType,
 };
+use rustls_pki_types::CertificateDer;
 use sha2::{Digest, Sha256};
+
+use crate::volume;
 
 mod accept;
 pub(crate) mod client_certificate;
@@ -40,7 +43,7 @@ const SERVER_PROFILE: u32 = 2;
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be read or written.
-    #[error("cannot use {path}: {error}")]
+    #[error("cannot use {path}: {}", volume::explain_unreadable(.path, .error))]
     File {
         /// Which.
         path: PathBuf,
@@ -80,11 +83,7 @@ impl Authority {
     pub fn open(data: &Path) -> Result<Self, TlsError> {
         let (cert_path, key_path) = (data.join(CA_FILE), data.join(CA_KEY_FILE));
         if !key_path.exists() && !cert_path.exists() {
-            write(
-                &key_path,
-                KeyPair::generate()?.serialize_pem().as_bytes(),
-                0o600,
-            )?;
+            write(&key_path, new_ca_key()?.as_bytes(), 0o600)?;
         }
         let key_pem = read(&key_path)?;
         let damaged = |path: &Path, error: String| TlsError::Damaged {
@@ -96,7 +95,7 @@ impl Authority {
             // The first start, or one that was cut off before anybody could be given it.
             write(
                 &cert_path,
-                params().self_signed(&key)?.pem().as_bytes(),
+                new_ca_certificate(&key_pem)?.pem().as_bytes(),
                 0o644,
             )?;
         }
@@ -175,6 +174,30 @@ impl Authority {
         let cert = leaf.signed_by(&key, &issuer)?;
         Ok((cert, key))
     }
+}
+
+/// A new CA key in PEM format.
+pub(crate) fn new_ca_key() -> Result<String, rcgen::Error> {
+    Ok(KeyPair::generate()?.serialize_pem())
+}
+
+/// A self-signed certificate for a CA key in PEM format.
+pub(crate) fn new_ca_certificate(key: &str) -> Result<rcgen::Certificate, rcgen::Error> {
+    params().self_signed(&KeyPair::from_pem(key)?)
+}
+
+/// Whether a PEM file contains a certificate with the same subject and public key as `der`. Such
+/// certificates are interchangeable even if one was signed again.
+pub(crate) fn contains_ca(pem: &str, der: &[u8]) -> bool {
+    let anchors = |certificates: Vec<CertificateDer<'static>>| {
+        let mut store = rustls::RootCertStore::empty();
+        store.add_parsable_certificates(certificates);
+        store.roots
+    };
+    let in_file = vigilmon_runtime::tls::certificates(pem.as_bytes(), CA_FILE);
+    let in_file = anchors(in_file.unwrap_or_default());
+    let wanted = anchors(vec![der.to_vec().into()]);
+    wanted.iter().any(|anchor| in_file.contains(anchor))
 }
 
 /// The certificate in a file that begins so; one that is damaged is as good as none.

@@ -16,6 +16,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::Leading;
 use super::process::Process;
+use super::provision::Provisioner;
 use crate::channels::Checker;
 use crate::demo::inbox::Inbox;
 use crate::engine::{self, Actor, Handle};
@@ -58,7 +59,7 @@ impl Term {
         }
     }
 
-    /// Starts the engine, with the regions that exist from the start, and the notifier.
+    /// Starts the engine, with the configured regions and provisioned tokens, and the notifier.
     pub(super) async fn start(
         &self,
         keys: &Keys,
@@ -99,6 +100,11 @@ impl Term {
             engine
                 .update_region(Actor::coordinator(), region.clone(), Some(name.clone()))
                 .await?;
+        }
+        if let Some(directory) = options.provision.clone() {
+            let keys = keys.folder.clone();
+            let provisioner = Provisioner::start(directory, keys, engine.clone()).await?;
+            self.spawn("provisioning", provisioner.run());
         }
         let worker = notify::Worker::new(notify::Options {
             outbox: Arc::clone(&self.stores.state),

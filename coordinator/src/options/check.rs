@@ -10,13 +10,14 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url};
 use vigilmon_runtime::files;
-use vigilmon_runtime::{networks, proxy};
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
+use vigilmon_runtime::{networks, proxy};
 
 use super::parse;
 use super::{Alive, Flags, Logging, Options};
 use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
+use crate::provision;
 use crate::smtp::{Authorities, Hello, Smtp};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
@@ -25,11 +26,19 @@ use crate::tls::Certificate;
 const OWNERS_MAX: usize = 64;
 const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Checks everything at once; what is wrong with the file itself comes last.
-pub(super) fn check(
-    daemon: &DaemonFlags,
-    mut file: Settings,
-) -> Result<(Options, Logging), Problems> {
+/// Validates the settings and the token files that they refer to.
+pub(super) fn check(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Logging), Problems> {
+    let ((options, logging), mut problems) = settings(daemon, file);
+    if let Some(directory) = &options.provision {
+        let keys = options.keys.as_ref().unwrap_or(&options.data);
+        let (_, invalid) = provision::read(directory, keys);
+        problems.extend(invalid);
+    }
+    problems.or((options, logging))
+}
+
+/// Validates all settings. Problems with the file itself come last.
+pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, Logging), Problems) {
     let flags = &daemon.flags;
     let mut problems = Problems::none();
     let data = file.path_under("--data", &flags.data, "data_dir");
@@ -67,6 +76,7 @@ pub(super) fn check(
     let smtp = smtp(daemon, &mut file, &mut problems);
     let store = store(flags, &mut file).map_err(|found| problems.extend(found));
     let keys = file.path_under("--keys", &flags.keys, "keys_dir");
+    let provision = file.path_under("--provision", &flags.provision, "provision_dir");
     let advertise = file.text_under("--advertise", &flags.advertise, "grpc.advertise");
     let advertise = advertise.map(|given| parse::host_and_port(&given, &mut problems));
     let alive = alive(flags, &mut file).map_err(|found| problems.extend(found));
@@ -82,6 +92,7 @@ pub(super) fn check(
         data: data.map_or_else(|| PathBuf::from(DATA_DEFAULT), |given| given.value),
         store: store.unwrap_or_default(),
         keys: keys.map(|given| given.value),
+        provision: provision.map(|given| given.value),
         allow_missing_history: flags.allow_missing_history,
         min_free_space,
         store_alert_after,
@@ -104,7 +115,7 @@ pub(super) fn check(
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
         owners,
     };
-    problems.or((options, logging))
+    ((options, logging), problems)
 }
 
 fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> Option<Duration> {

@@ -41,7 +41,7 @@ pub(super) fn host_and_port(given: &Given<String>, problems: &mut Problems) -> S
 }
 
 /// Region ids; each once.
-pub(super) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<Region> {
+pub(crate) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<Region> {
     let mut regions: Vec<Region> = Vec::new();
     for Given { value: text, place } in texts {
         match Region::parse(text) {

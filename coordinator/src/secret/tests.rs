@@ -1,3 +1,5 @@
+use std::os::unix::fs::PermissionsExt;
+
 use super::*;
 
 fn key(byte: u8) -> SecretKey {
@@ -48,12 +50,24 @@ fn an_exposed_key_is_refused_with_the_remedy() {
     let folder = tempfile::tempdir().unwrap();
     SecretKey::open(folder.path()).unwrap();
     let path = folder.path().join(FILE);
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
     let error = SecretKey::open(folder.path()).unwrap_err().to_string();
     assert!(
-        error.contains("mode 640") && error.contains("chmod 600"),
+        error.contains("mode 644") && error.contains("chmod 600"),
         "{error}"
     );
+}
+
+#[test]
+fn group_access_is_accepted_only_for_a_group_of_the_process() {
+    let folder = tempfile::tempdir().unwrap();
+    SecretKey::open(folder.path()).unwrap();
+    for mode in [0o440, 0o640, 0o660] {
+        fs::set_permissions(folder.path().join(FILE), fs::Permissions::from_mode(mode)).unwrap();
+        SecretKey::open(folder.path()).unwrap();
+        assert!(is_exposed(mode, false), "{mode:o}");
+    }
+    assert!(!is_exposed(0o400, false));
 }
 
 #[test]

@@ -6,11 +6,14 @@
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::Mode;
+use rustix::process::{geteuid, umask};
+
 use super::postgres::DatabaseUrl;
-use crate::keys;
+use crate::{keys, provision, volume};
 
 /// The mark of our folders: which layout they have.
 const MARK: &str = "vigilmon.format";
@@ -42,13 +45,13 @@ impl Drop for DataDir {
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
     /// It cannot be made, read or written.
-    #[error("cannot use the data directory {}: {source}; give this user access to it (chown, chmod \
-         u+rwx), or choose another with --data", .folder.display())]
+    #[error("cannot use the data directory {}: {}. Alternatively, choose another directory with \
+         --data", .folder.display(), volume::explain_unwritable(.folder, .error))]
     Unusable {
         /// The folder.
         folder: PathBuf,
-        /// What the system says.
-        source: io::Error,
+        /// The cause. As a `source`, it would be printed again after the fix.
+        error: io::Error,
     },
     /// It holds something that is not ours.
     #[error("{} is not a Vigilmon data directory: it contains `{found}`; choose an empty or new \
@@ -93,17 +96,23 @@ impl DataDir {
     /// # Errors
     /// It is unusable, foreign, in use, or of another layout.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
-        let unusable = |source| DataDirError::Unusable {
+        let unusable = |error| DataDirError::Unusable {
             folder: path.to_owned(),
-            source,
+            error,
         };
         let make = DirBuilder::new().recursive(true).mode(0o700).create(path);
         make.map_err(unusable)?;
         let path = fs::canonicalize(path).map_err(unusable)?;
+        if path.metadata().map_err(unusable)?.uid() != geteuid().as_raw() {
+            // Only its owner can make the directory private, so every file in it must be. The
+            // storage engines take the modes of their files from the umask alone.
+            umask(Mode::RWXG | Mode::RWXO);
+        }
         let mark = path.join(MARK);
         if !mark.try_exists().map_err(unusable)? {
             adopt(&path, unusable)?;
         }
+        volume::check_writable(&path).map_err(unusable)?;
         let lock = File::create(path.join(LOCK)).map_err(unusable)?;
         match lock.try_lock() {
             Ok(()) => {}
@@ -160,18 +169,18 @@ impl DataDir {
             fs::write(self.path.join(IN_DATABASE), format!("{database}\n"))?;
             File::open(&self.path)?.sync_all()
         };
-        write().map_err(|source| DataDirError::Unusable {
+        write().map_err(|error| DataDirError::Unusable {
             folder: self.path.clone(),
-            source,
+            error,
         })
     }
 
     /// Takes that note away.
     pub fn mark_embedded(&self) -> Result<(), DataDirError> {
         let removed = fs::remove_file(self.path.join(IN_DATABASE));
-        removed.map_err(|source| DataDirError::Unusable {
+        removed.map_err(|error| DataDirError::Unusable {
             folder: self.path.clone(),
-            source,
+            error,
         })
     }
 
@@ -199,19 +208,21 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
     for entry in fs::read_dir(path).map_err(&unusable)? {
         let name = entry.map_err(&unusable)?.file_name();
         // The lock alone is left where a start was interrupted, or another one is on its way.
-        // A further coordinator is given the keys before its first start.
+        // A further coordinator is given the keys, and perhaps token files, before its first start.
         let mut allowed = [LOST_AND_FOUND, LOCK, ".gitignore"]
             .into_iter()
             .chain(keys::FILES);
-        if !allowed.any(|allowed| name == allowed) {
+        let is_token_file = provision::is_token_file(&name.to_string_lossy());
+        if !is_token_file && !allowed.any(|allowed| name == allowed) {
             return Err(DataDirError::Foreign {
                 folder: path.to_owned(),
                 found: name.to_string_lossy().into_owned(),
             });
         }
     }
+    // This fails on a volume that root owns, such as an emptyDir, which may be writable anyway.
+    let _ = fs::set_permissions(path, Permissions::from_mode(0o700));
     let write = || {
-        fs::set_permissions(path, Permissions::from_mode(0o700))?;
         fs::write(path.join(".gitignore"), "*\n")?;
         fs::write(path.join(MARK), format!("{FORMAT}\n"))?;
         File::open(path.join(MARK))?.sync_all()?;
