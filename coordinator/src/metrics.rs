@@ -1,7 +1,7 @@
 //! What Prometheus may scrape. Label sets are bounded: regions, outcomes and channels are few.
 
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use prometheus_client::encoding::EncodeLabelSet;
@@ -12,6 +12,7 @@ use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
+use vigilmon_runtime::clock::Stopwatch;
 
 use crate::store::DeliveryResult;
 
@@ -78,6 +79,8 @@ pub struct AgentLabels {
 pub struct Metrics {
     registry: Registry,
     exported: Mutex<Exported>,
+    batches: Mutex<Vec<Weak<Stopwatch>>>,
+    batch_age: Gauge<f64, AtomicU64>,
     /// Results stored, by region and outcome.
     pub results: Family<ResultLabels, Counter>,
     /// How long a group takes from its first result to its acknowledgement.
@@ -137,6 +140,8 @@ impl Metrics {
             check_now_undelivered: Gauge::default(),
             registry: Registry::default(),
             exported: Mutex::default(),
+            batches: Mutex::default(),
+            batch_age: Gauge::default(),
         };
         registry.register(
             "results",
@@ -147,6 +152,11 @@ impl Metrics {
             "engine_commit_seconds",
             "Time from receiving check results to acknowledging them",
             commit,
+        );
+        registry.register(
+            "engine_batch_age_seconds",
+            "Age of the oldest batch that the engine is still processing",
+            made.batch_age.clone(),
         );
         registry.register(
             "notifications",
@@ -218,6 +228,22 @@ impl Metrics {
 
     fn exported(&self) -> MutexGuard<'_, Exported> {
         self.exported.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The batch counts as in progress until the stopwatch is dropped. This reveals a commit that
+    /// never completes, which the histogram cannot.
+    pub(crate) fn start_batch(&self) -> Arc<Stopwatch> {
+        let watch = Arc::new(Stopwatch::start());
+        let mut batches = self.batches.lock().unwrap_or_else(PoisonError::into_inner);
+        batches.retain(|batch| batch.strong_count() > 0);
+        batches.push(Arc::downgrade(&watch));
+        watch
+    }
+
+    fn oldest_batch_age(&self) -> Duration {
+        let batches = self.batches.lock().unwrap_or_else(PoisonError::into_inner);
+        let oldest = batches.iter().find_map(Weak::upgrade);
+        oldest.map_or(Duration::ZERO, |watch| watch.elapsed())
     }
 
     /// Notes how long a group took.

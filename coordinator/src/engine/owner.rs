@@ -19,7 +19,7 @@ use vigilmon_common::incident::Refusal;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
-use vigilmon_runtime::clock::{ClockSteps, Stopwatch};
+use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_runtime::fault;
 
 use super::applied::Ticket;
@@ -162,7 +162,7 @@ impl Owner {
     }
 
     async fn apply(&mut self, group: &mut Vec<ShardMessage>) -> anyhow::Result<()> {
-        let watch = Stopwatch::start();
+        let watch = self.context.metrics.start_batch();
         let mut out = PendingCommit::default();
         let mut results = Vec::new();
         let mut done = Vec::new();

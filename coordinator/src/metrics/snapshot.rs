@@ -79,6 +79,7 @@ impl Metrics {
                 self.incidents.get_or_create(&labels).set(count);
             }
         }
+        self.batch_age.set(self.oldest_batch_age().as_secs_f64());
         self.lateness.set(snapshot.lateness.as_secs_f64());
         self.check_now_refused
             .set(saturate(snapshot.check_now_refused));
@@ -203,6 +204,20 @@ mod tests {
         for name in ["removed", "never-scraped", "renamed"] {
             assert!(!text.contains(&format!("\"{name}\"")), "{name}: {text}");
         }
+    }
+
+    #[test]
+    fn the_batch_age_is_zero_only_while_no_batch_is_in_progress() {
+        let metrics = Metrics::new();
+        let is_idle = || {
+            let text = metrics.render_snapshot(&Snapshot::default());
+            text.contains("vigilmon_engine_batch_age_seconds 0.0\n")
+        };
+        let (first, second) = (metrics.start_batch(), metrics.start_batch());
+        drop(first);
+        assert!(!is_idle());
+        drop(second);
+        assert!(is_idle());
     }
 
     #[test]

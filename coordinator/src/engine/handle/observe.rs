@@ -28,21 +28,26 @@ impl Handle {
         self.context.epoch
     }
 
-    /// The metrics as text, gauges as of now.
+    /// The metrics as OpenMetrics text. This never waits for an owner, so that scrapes succeed while
+    /// commits are slow.
     ///
     /// # Errors
     /// The engine is stopping.
     pub async fn render_metrics(&self) -> Result<String, CommandError> {
-        let views = self.views(None).await?;
+        if self.owners.iter().any(|owner| owner.is_closed()) {
+            return Err(CommandError::stopping());
+        }
         let incidents = self.incidents(true).into_iter();
         let (check_now_refused, check_now_undelivered) = self.context.dispatch.refused();
         let mut snapshot = Snapshot {
-            monitors: views.values().map(|view| view.status).collect(),
             open_incidents: incidents.map(|open| (open.scope, open.severity)).collect(),
             check_now_refused,
             check_now_undelivered,
             ..Snapshot::default()
         };
+        for summary in self.context.statuses.read().values() {
+            snapshot.monitors.push(summary.status);
+        }
         for summary in self.heartbeats.statuses.read().values() {
             snapshot.heartbeats.push(summary.status);
         }

@@ -14,7 +14,6 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Refusal;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
-use vigilmon_runtime::clock::Stopwatch;
 
 use super::checkpoint::Checkpoint;
 use super::message::HeartbeatMessage;
@@ -162,7 +161,7 @@ impl Owner {
     }
 
     async fn apply(&mut self, group: &mut Vec<HeartbeatMessage>) -> anyhow::Result<()> {
-        let watch = Stopwatch::start();
+        let watch = self.context.metrics.start_batch();
         let mut out = PendingCommit::default();
         self.look(&mut out).await?;
         let mut pings = Vec::new();
