@@ -84,6 +84,18 @@ groups:
             Channel {{ $labels.channel }} has pending notifications ({{ $value }}) and is not delivering any. Run
             `vigilmon channel deliveries {{ $labels.channel }}` to see the errors, then fix the channel or its recipient.
 
+      # The commit histogram below counts only the commits that complete.
+      - alert: VigilmonEngineStalled
+        expr: max by (cluster, namespace, job) (vigilmon_engine_batch_age_seconds) > 5
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: Vigilmon is not processing results.
+          description: >-
+            The leader has been waiting for a commit for {{ $value | humanizeDuration }}, so outages may go unreported.
+            Check for a hung disk or for blocked PostgreSQL statements, then restart the leader.
+
       # Here and below, `for` is longer than the range, so that a single spike cannot fire the alert.
       - alert: VigilmonSlowCommits
         expr: |

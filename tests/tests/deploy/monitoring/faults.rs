@@ -32,9 +32,13 @@ const ALERTS: [(&str, &str); 9] = [
     ("VigilmonMultipleLeaders", "all-in-one"),
 ];
 
+/// This fault comes last, because it hides slow commits.
+const STALLED: &str = "VigilmonEngineStalled";
+
 #[test]
 fn healthy_daemons_fill_the_dashboard_and_faults_fire_every_alert() {
-    let covered: BTreeSet<String> = ALERTS.map(|(name, _)| name.to_owned()).into();
+    let mut covered: BTreeSet<String> = ALERTS.map(|(name, _)| name.to_owned()).into();
+    covered.insert(STALLED.to_owned());
     assert_eq!(covered, rules::names(), "every rule needs a scenario");
 
     let [leader, standby, eu, single, remote, up, duplicate] = [(); 7].map(|()| ports::free());
@@ -49,31 +53,31 @@ fn healthy_daemons_fill_the_dashboard_and_faults_fire_every_alert() {
     let mut replicated = Replicated::start([leader, standby], eu);
     let mut single = Single::start(single, remote);
     let mut all_in_one = AllInOne::start(up);
+    // Neither a failover nor a restart may leave anything behind that fires an alert.
     replicated.coordinators[0].stop();
+    let successor = format!("instance=\"{}\"", address(standby));
+    prometheus.wait_for_data(&format!("vigilmon_coordinator_leads{{{successor}}} == 1"));
     replicated.coordinators[0].start_again(&replicated.options[0]);
     all_in_one.up.stop();
     all_in_one.up.start_again(&all_in_one.options);
-    for healthy in [
-        "count(up == 1) == 6".to_owned(),
-        format!(
-            "vigilmon_coordinator_leads{{instance=\"{}\"}} == 1",
-            address(standby)
-        ),
-        "sum(vigilmon_region_agents{state=\"connected\"}) == 7".to_owned(),
-        format!("vigilmon_agent_monitors{{cluster=\"single\"}} == {LARGE_MONITORS}"),
-    ] {
-        prometheus.wait_for_data(&healthy);
-    }
+    prometheus.wait_for_data("count(up == 1) == 6");
+    prometheus.wait_for_data(r#"sum(vigilmon_region_agents{state="connected"}) == 7"#);
+    prometheus.wait_for_data(&format!("vigilmon_agent_monitors == {SINGLE_MONITORS}"));
     dashboard::assert_every_query_returns_data(&prometheus, "uptime");
     prometheus.wait_for_alerts(&[]);
 
     replicated.lose_agents();
     replicated.overload_the_remaining_agent();
-    replicated.slow_down_the_database();
+    replicated.delay_commits(1.1);
     single.crash_and_fill_the_agents_buffer();
     all_in_one.fail_while_the_webhook_is_down();
     let _duplicate = Up::start(&with_metrics(Options::coordinator(), duplicate));
     prometheus.wait_for_alerts(&ALERTS);
+
+    replicated.delay_commits(600.0);
+    prometheus.wait_for_data(&format!(
+        r#"ALERTS{{alertname="{STALLED}", cluster="replicated", alertstate="firing"}}"#
+    ));
 }
 
 /// Two coordinators on PostgreSQL, with two agents in `eu` and one in `us`.
@@ -144,16 +148,17 @@ impl Replicated {
     }
 
     /// Every commit inserts a row into `claim`. Lease renewals do not, so the leader remains.
-    fn slow_down_the_database(&self) {
-        self.database.sql(
-            "CREATE FUNCTION vigilmon.delay() RETURNS trigger LANGUAGE plpgsql
-                AS 'BEGIN PERFORM pg_sleep(1.1); RETURN NULL; END';
-            CREATE TRIGGER delay AFTER INSERT ON vigilmon.claim EXECUTE FUNCTION vigilmon.delay()",
-        );
+    fn delay_commits(&self, seconds: f64) {
+        self.database.sql(&format!(
+            "CREATE OR REPLACE FUNCTION vigilmon.delay() RETURNS trigger LANGUAGE plpgsql
+                AS 'BEGIN PERFORM pg_sleep({seconds}); RETURN NULL; END';
+            CREATE OR REPLACE TRIGGER delay AFTER INSERT ON vigilmon.claim
+                EXECUTE FUNCTION vigilmon.delay()"
+        ));
     }
 }
 
-const LARGE_MONITORS: usize = 40;
+const SINGLE_MONITORS: usize = 40;
 
 /// One coordinator with one agent.
 struct Single {
@@ -177,7 +182,7 @@ impl Single {
         let url = format!("http://{}/", site.address());
         apply(
             &coordinator,
-            &json!({"monitors": monitors(LARGE_MONITORS, &url, "1s")}),
+            &json!({"monitors": monitors(SINGLE_MONITORS, &url, "1s")}),
         );
         Self {
             _agent: agent,

@@ -137,6 +137,17 @@ tests:
       - {expr: *ever, eval_time: 10m, exp_samples: []}
       - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="VigilmonSlowCommits",job="j"}', value: 1}]}
 
+  - name: one commit takes two minutes, and another never completes
+    interval: 1m
+    input_series:
+      - *leader
+      - {series: 'vigilmon_engine_batch_age_seconds{job="j"}', values: 0x2 60 120 0.01x4 30+60x20}
+    promql_expr_test:
+      - {expr: *ever, eval_time: 12m, exp_samples: []}
+      - expr: *firing
+        eval_time: 13m
+        exp_samples: [{labels: '{alertname="VigilmonEngineStalled",job="j"}', value: 1}]
+
   - name: checks start late
     interval: 1m
     input_series:
