@@ -8,6 +8,10 @@ use std::ffi::{OsStr, OsString};
 use clap::{Arg, ArgMatches, Command, CommandFactory, Parser};
 use vigilmon_common::text::{self, InvalidValue};
 
+/// The exception: an empty list of reference targets overrides the list in an agent's config file,
+/// as it did in earlier releases.
+const KEPT_IF_EMPTY: &str = "VIGILMON_REFERENCES";
+
 /// The value of a variable, unless it is unset or empty.
 #[must_use]
 pub fn var_os(name: impl AsRef<OsStr>) -> Option<OsString> {
@@ -43,7 +47,8 @@ pub fn matches<T: CommandFactory>() -> Result<ArgMatches, clap::Error> {
 
 fn without_empty_variables(command: Command) -> Command {
     let detach = |arg: Arg| {
-        let value = arg.get_env().and_then(std::env::var_os);
+        let name = arg.get_env().filter(|name| *name != KEPT_IF_EMPTY);
+        let value = name.and_then(std::env::var_os);
         match value.is_some_and(|value| is_empty(&value)) {
             true => arg.env(None::<&'static str>),
             false => arg,
