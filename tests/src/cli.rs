@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 use crate::process::{Plan, Process};
-use crate::programs;
+use crate::{namespaces, programs};
 
 /// The command, with the context that it speaks to.
 #[derive(Clone)]
@@ -25,6 +25,7 @@ pub fn run_without_context(folder: &Path, arguments: &[&str]) -> Done {
         .args(arguments)
         .env("HOME", folder)
         .folder(folder)
+        .within(&namespaces::without_installation(folder))
         .command()
         .output();
     Done::new(arguments, &done.expect("vigilmon can be started"))

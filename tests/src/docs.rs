@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::cli::Done;
 use crate::process::Plan;
-use crate::programs;
+use crate::{namespaces, programs};
 
 /// The blocks of a page that are written in a language, in their order.
 ///
@@ -103,6 +103,7 @@ impl Reader {
             .env("PYTHONPATH", client)
             .env("PYTHONDONTWRITEBYTECODE", "1")
             .folder(self.folder())
+            .within(&namespaces::without_installation(self.folder()))
     }
 
     /// Runs a program to its end.

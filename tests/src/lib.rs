@@ -22,6 +22,7 @@ pub mod dnsmasq;
 pub mod docs;
 pub mod health;
 pub mod mail;
+pub mod namespaces;
 pub mod network;
 pub mod nginx;
 pub mod ports;

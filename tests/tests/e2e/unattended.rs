@@ -1,1 +1,375 @@
 //! The servers as a container runs them: on all interfaces and without a terminal.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::process::Output;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+use vigilmon_common::shell::shell_word;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::namespaces::{self, with_var_lib};
+use vigilmon_tests::network::Network;
+use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::{background, programs, wait};
+
+use crate::scene::SOON;
+
+/// The variables that the image sets.
+const IMAGE: [(&str, &str); 4] = [
+    ("VIGILMON_DATA", "/var/lib/vigilmon"),
+    ("VIGILMON_HTTP", "0.0.0.0:8440"),
+    ("VIGILMON_GRPC", "0.0.0.0:8441"),
+    ("VIGILMON_REGIONS", "local"),
+];
+/// The variables that no help shows as `[env: NAME=]`.
+const UNLISTED: [&str; 9] = [
+    "VIGILMON_AGENT_TOKEN",
+    "VIGILMON_CA",
+    "VIGILMON_CONTEXT",
+    "VIGILMON_ENDPOINT",
+    "VIGILMON_NO_COLOR",
+    "VIGILMON_OUTPUT",
+    "VIGILMON_OWNERS",
+    "VIGILMON_PROJECT",
+    "VIGILMON_TOKEN",
+];
+/// The options of `unshare` that run a program as PID 1.
+const AS_PID_1: [&str; 4] = ["--pid", "--fork", "--kill-child", "--mount-proc"];
+
+/// A machine at 10.77.0.1 with its own `/var/lib`, and a client at 10.77.0.2.
+struct Container {
+    network: Network,
+    folder: TempDir,
+}
+
+impl Container {
+    fn new() -> Self {
+        let folder = TempDir::with_prefix("vigilmon-container-").unwrap();
+        let network = Network::of(&["server", "client"], &folder.path().join("network.log"));
+        Self { network, folder }
+    }
+
+    /// `vigilmon` with the variables of the image, and without those of this machine.
+    fn plan(&self, before: &[OsString], line: &str) -> Plan {
+        let mut within = self.network.enter("server");
+        within.extend(with_var_lib(self.folder.path()));
+        within.extend_from_slice(before);
+        let plan = Plan::new(programs::vigilmon("vigilmon"))
+            .args(line.split(' '))
+            .folder(self.folder.path())
+            .within(&within);
+        let host = ["HOME", "KUBERNETES_SERVICE_HOST", "container"].map(|name| (name, ""));
+        let variables = host.into_iter().chain(IMAGE);
+        variables.fold(plan, |plan, (name, value)| plan.env(name, value))
+    }
+
+    fn start(&self, line: &str) -> Process {
+        let log = self.folder.path().join("log");
+        fs::write(&log, "").unwrap();
+        ready(self.plan(&namespaces::unshare(&AS_PID_1), line).start(&log))
+    }
+
+    fn exec(&self, line: &str) -> Output {
+        self.plan(&[], line).command().output().unwrap()
+    }
+
+    /// The response headers and body, as the client receives them.
+    fn curl(&self, arguments: &[&str]) -> String {
+        // Port 9000 is mapped to 8440, as with `docker run -p 9000:8440`.
+        let plan = Plan::new("curl")
+            .args(["-sSi", "--connect-to", ":9000:10.77.0.1:8440"])
+            .args(arguments)
+            .folder(self.folder.path())
+            .within(&self.network.enter("client"));
+        stdout(&plan.command().output().unwrap())
+    }
+}
+
+/// Waits for the end of the summary that `up` prints.
+#[track_caller]
+fn ready(mut process: Process) -> Process {
+    wait::until_true("the summary is printed", SOON, || {
+        process.must_run();
+        process.log().contains("vigilmon monitor list")
+    });
+    process
+}
+
+#[track_caller]
+fn stdout(output: &Output) -> String {
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[track_caller]
+fn stderr(output: &Output) -> String {
+    assert!(!output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "`{part}` is missing from:\n{text}");
+    }
+}
+
+#[track_caller]
+fn assert_no_secrets(log: &str) {
+    for secret in ["/sign-in/", "/ping/", "vtk_", "vta_", "vtj_"] {
+        assert!(!log.contains(secret), "`{secret}` is in:\n{log}");
+    }
+}
+
+#[test]
+fn a_container_links_to_localhost_and_serves_any_ip_address() {
+    let container = Container::new();
+    let server = container.start("up --metrics 0.0.0.0:9440");
+    let log = server.log();
+    assert_contains(
+        &log,
+        &[
+            "http://localhost:8440/",
+            "https://localhost:8441",
+            "    docker exec NAME vigilmon sign-in\n",
+            "local (on this machine)",
+        ],
+    );
+    assert!(
+        !log.contains("Ctrl-C") && !log.contains("//0.0.0.0"),
+        "{log}"
+    );
+
+    let default = container.exec("sign-in");
+    assert!(stdout(&default).starts_with("http://localhost:8440/sign-in/"));
+    assert_contains(&String::from_utf8_lossy(&default.stderr), &["--url"]);
+    let ping = stdout(&container.exec("heartbeat add job --every 1h"));
+    assert!(ping.starts_with("http://localhost:8440/ping/"), "{ping}");
+
+    for host in ["10.77.0.1:9000", "[fd00::1]:9000"] {
+        let link = stdout(&container.exec(&format!("sign-in --url {host}")));
+        let submit = |origin: &str| {
+            let origin = format!("Origin: {origin}");
+            container.curl(&["-c", "cookies", "-H", &origin, "-d", "to=/", link.trim()])
+        };
+        assert_contains(&submit("http://10.77.0.2:9000"), &["403 Forbidden"]);
+        assert_contains(&submit(&format!("http://{host}")), &["303 See Other"]);
+        let page = container.curl(&["-b", "cookies", &format!("http://{host}/heartbeats")]);
+        assert_contains(&page, &["200 OK", "job"]);
+    }
+    let rebound = container.curl(&["http://rebound.test:9000/"]);
+    assert_contains(&rebound, &["421 Misdirected", "VIGILMON_PUBLIC_URL"]);
+    for path in ["8440/health/live", "8440/health/ready", "9440/metrics"] {
+        let response = container.curl(&[&format!("http://10.77.0.1:{path}")]);
+        assert_contains(&response, &["200 OK"]);
+    }
+    assert_no_secrets(&server.log());
+}
+
+#[test]
+fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
+    let container = Container::new();
+    let unhealthy = || assert_eq!(container.exec("up --health").status.code(), Some(1));
+    unhealthy();
+    assert!(!container.folder.path().join("vigilmon").exists());
+
+    let mut server = container.start("up");
+    assert_eq!(stdout(&container.exec("up --health")), "");
+    let add = |host: &str| container.exec(&format!("monitor add own --tcp {host}:8440"));
+    assert_contains(&stderr(&add("10.77.0.1")), &["VIGILMON_ALLOW_NET=private"]);
+
+    let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", server.id()));
+    let pid_1 = Pid::from_raw(children.unwrap().trim().parse().unwrap());
+    kill_process(pid_1.unwrap(), Signal::TERM).unwrap();
+    assert!(server.wait(SOON).success());
+    unhealthy();
+
+    let _server = container.start("up --allow-net 192.0.2.0/24,Private");
+    assert_contains(&stderr(&add("127.0.0.1")), &["a loopback address"]);
+    stdout(&add("10.77.0.1"));
+    let checked = stdout(&container.exec("monitor check own -o json"));
+    let checked: serde_json::Value = serde_json::from_str(&checked).unwrap();
+    assert_eq!(checked[0]["outcome"], "up", "{checked}");
+}
+
+/// Runs `up` in a pseudo-terminal, below the program `before`.
+fn in_terminal(folder: &TempDir, before: &[OsString]) -> Process {
+    let program = programs::vigilmon("vigilmon").into_os_string();
+    let words = before.iter().chain([&program]);
+    let words: Vec<String> = words
+        .map(|word| shell_word(&word.to_string_lossy()))
+        .collect();
+    let arguments = "up --regions local --http 127.0.0.1:0 --grpc 127.0.0.1:0";
+    let line = format!("exec {} {arguments}", words.join(" "));
+    let plan = Plan::new("script")
+        .args(["--quiet", "--flush", "--command", &line, "/dev/null"])
+        .env("SHELL", "/bin/sh")
+        .folder(folder.path());
+    ready(plan.start(&folder.path().join("log")))
+}
+
+#[test]
+fn a_terminal_gets_a_sign_in_link() {
+    let folder = TempDir::new().unwrap();
+    let server = in_terminal(&folder, &[]);
+    let log = server.log();
+    let link = log.split_whitespace().find(|it| it.contains("/sign-in/"));
+    let page = background::get(link.expect("a link is printed")).unwrap();
+    assert_eq!(page.status, 200);
+}
+
+#[test]
+fn the_terminal_of_a_container_gets_no_sign_in_link() {
+    // The shell stays PID 1, like the init process of `docker run --init`.
+    let init = ["sh", "-c", "\"$@\"; exit", "sh"].map(OsString::from);
+    for below in [&[][..], &init] {
+        let folder = TempDir::new().unwrap();
+        let before = [&namespaces::unshare(&AS_PID_1), below].concat();
+        let log = in_terminal(&folder, &before).log();
+        assert_contains(&log, &["vigilmon sign-in --context "]);
+        assert_no_secrets(&log);
+    }
+}
+
+#[test]
+fn the_demo_logs_no_secrets() {
+    let mut up = Up::start(&Options::new().args(&["--demo", "--log-filter", "debug"]));
+    wait::until_a_command_says("the demo job has pinged", SOON, || {
+        up.cli().json(&["heartbeat", "show", "demo-job"])["status"] == "up"
+    });
+    up.stop();
+    let log = up.process().log();
+    assert_contains(&log, &["vigilmon sign-in"]);
+    assert_no_secrets(&log);
+}
+
+#[test]
+fn a_region_that_joined_later_survives_a_restart() {
+    let options = Options::new().env("VIGILMON_REGIONS", "local");
+    let mut up = Up::start(&options);
+    let address = format!("https://{}", up.grpc());
+    let add = ["agent", "token", "add", "--region", "eu", "--join"];
+    let token = up.cli().ok(&[&add[..], &["--address", &address]].concat());
+    let _agent = Plan::new(programs::vigilmon("vigilmon-agent"))
+        .args(["--name", "eu-1"])
+        .env("VIGILMON_AGENT_TOKEN", token.trim())
+        .start(&up.folder().join("agent.log"));
+    let wait_for_agents = |cli: Cli| {
+        wait::until_a_command_says("both agents are connected", SOON, || {
+            let agents = cli.rows(&["agent", "list"]);
+            agents
+                .iter()
+                .filter(|it| it["state"] == "connected")
+                .count()
+                == 2
+        });
+    };
+    wait_for_agents(up.cli());
+    up.stop();
+    up.start_again(&options);
+    wait_for_agents(up.cli());
+}
+
+#[test]
+fn every_empty_variable_counts_as_unset() {
+    let folder = TempDir::new().unwrap();
+    // Each command ends before it connects or listens, after it has checked all its settings.
+    for (program, command, arguments) in [
+        ("vigilmon", "up", "--references host:port"),
+        ("vigilmon", "monitor", "list"),
+        ("vigilmon-coordinator", "", "--check-config"),
+        ("vigilmon-coordinator", "copy", "--from a --to b"),
+        ("vigilmon-coordinator", "restore", "--data data missing"),
+        ("vigilmon-agent", "", "--check-config"),
+    ] {
+        let run = |arguments: &str, names: &BTreeSet<&str>, value: &str| {
+            let plan = Plan::new(programs::vigilmon(program))
+                .args(command.split_whitespace().chain(arguments.split(' ')))
+                .env("HOME", folder.path())
+                .folder(folder.path())
+                .within(&namespaces::without_installation(folder.path()));
+            let plan = names.iter().fold(plan, |plan, name| plan.env(name, value));
+            plan.command().output().unwrap()
+        };
+        let help = stdout(&run("--help", &BTreeSet::new(), ""));
+        let words = help.split(|c: char| !c.is_ascii_uppercase() && c != '_');
+        let listed: BTreeSet<&str> = words.filter(|it| it.starts_with("VIGILMON_")).collect();
+        let names = listed.iter().copied().chain(UNLISTED).collect();
+        let unset = run(arguments, &BTreeSet::new(), "");
+        for empty in ["", " \t"] {
+            assert_eq!(run(arguments, &names, empty), unset, "{program} {command}");
+        }
+        let listed: Vec<&str> = listed.into_iter().collect();
+        assert_contains(&stdout(&run("--help", &names, "")), &listed);
+    }
+}
+
+#[test]
+fn of_the_empty_variables_only_the_references_override_the_config_file() {
+    let folder = TempDir::new().unwrap();
+    let settings = "[references]\ntargets = [\"old:port\"]\n[proxy]\nurl = \"ftp://proxy\"\n";
+    fs::write(folder.path().join("agent.toml"), settings).unwrap();
+    let check = |empty: &str| {
+        let plan = Plan::new(programs::vigilmon("vigilmon-agent"))
+            .args(["--check-config", "--config", "agent.toml"])
+            .env(empty, "")
+            .folder(folder.path());
+        stderr(&plan.command().output().unwrap())
+    };
+    assert_contains(
+        &check("VIGILMON_PROXY"),
+        &["proxy.url", "references.targets"],
+    );
+    let errors = check("VIGILMON_REFERENCES");
+    assert!(!errors.contains("references.targets"), "{errors}");
+}
+
+#[test]
+fn an_unreadable_system_context_suggests_sudo() {
+    let folder = TempDir::new().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    // The layout of a systemd service with DynamicUser=.
+    fs::create_dir_all(path("private/vigilmon")).unwrap();
+    fs::write(path("private/vigilmon/context.toml"), "").unwrap();
+    symlink("private/vigilmon", path("vigilmon")).unwrap();
+    let mut within = with_var_lib(folder.path());
+    // Without capabilities, file permissions also apply to root.
+    within.extend(["setpriv", "--bounding-set=-all", "--inh-caps=-all"].map(OsString::from));
+    let list = |arguments: &[&str]| {
+        let plan = Plan::new(programs::vigilmon("vigilmon"))
+            .args(["monitor", "list"])
+            .args(arguments)
+            .env("HOME", folder.path())
+            .folder(folder.path())
+            .within(&within);
+        stderr(&plan.command().output().unwrap())
+    };
+    assert_contains(&list(&[]), &["no endpoint specified"]);
+
+    for locked in [
+        "private/vigilmon/context.toml",
+        "private/vigilmon",
+        "private",
+    ] {
+        let set_mode = |mode| fs::set_permissions(path(locked), Permissions::from_mode(mode));
+        set_mode(0o000).unwrap();
+        let errors = [
+            list(&[]),
+            list(&["--context", "/var/lib/vigilmon/context.toml"]),
+        ];
+        let complete = list(&["--endpoint", "x", "--token", "x", "--project", "other"]);
+        set_mode(0o700).unwrap();
+        for error in errors {
+            assert_contains(&error, &["/var/lib/vigilmon/context.toml", "sudo"]);
+        }
+        assert_contains(&complete, &["project `other` does not exist"]);
+    }
+
+    fs::create_dir(path("vigilmon-data")).unwrap();
+    fs::write(path("vigilmon-data/context.toml"), "project = \"own\"").unwrap();
+    assert_contains(&list(&[]), &["project `own` does not exist"]);
+}
