@@ -12,9 +12,11 @@ use crate::proxy::authority;
 use crate::redact::Secret;
 
 mod address;
+mod defaults;
 mod envelope;
 
 pub use address::{InvalidAddress, is_local_only, parse_address, parse_addresses};
+pub use defaults::Reachability;
 
 /// The prefix of every join token.
 pub const PREFIX: &str = "vtj_";

@@ -7,6 +7,8 @@ use std::fmt;
 
 use url::Url;
 
+use crate::join_token::{AGENT_PREFIX, JoinToken};
+
 mod echo;
 mod unescape;
 
@@ -86,12 +88,22 @@ pub fn url(url: &Url) -> String {
     shown
 }
 
+/// Whether a text looks like an API token, an agent token or a join token, which no error may repeat.
+#[must_use]
+pub fn is_token(text: &str) -> bool {
+    let text = text.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
+    text.starts_with("vtk_") || text.starts_with(AGENT_PREFIX) || JoinToken::resembles(text)
+}
+
 /// A text that should have been a URL, as an error may show it: cut, without what could be
 /// credentials.
 #[must_use]
 pub fn url_like(text: &str) -> String {
     /// Longest text that an error repeats.
     const SHOWN_MAX: usize = 100;
+    if is_token(text) {
+        return "…".to_owned();
+    }
     let (head, query) = match text.split_once(['?', '#']) {
         Some((head, _)) => (head, "?…"),
         None => (text, ""),
@@ -163,6 +175,13 @@ mod tests {
         assert_eq!(url_like("htp://u:pw@host/x?token=abc"), "htp://…@host/x?…");
         assert_eq!(url_like("api.example.com/health"), "api.example.com/health");
         assert!(url_like(&"x".repeat(500)).ends_with('…'));
+    }
+
+    #[test]
+    fn a_token_given_in_place_of_a_url_is_not_repeated() {
+        for token in ["vtk_0123", " \"vta_0123\"", "vtj_AQID"] {
+            assert_eq!(url_like(token), "…");
+        }
     }
 
     #[test]

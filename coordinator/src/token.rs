@@ -13,7 +13,7 @@ use crate::store::PingKeyRecord;
 /// Before every token of the API.
 pub const API_PREFIX: &str = "vtk_";
 /// Before every token of agents.
-pub const AGENT_PREFIX: &str = "vta_";
+pub const AGENT_PREFIX: &str = vigilmon_common::join_token::AGENT_PREFIX;
 
 /// Before a project's key in ping URLs by slug.
 pub const PING_KEY_PREFIX: &str = "pk_";

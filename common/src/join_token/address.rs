@@ -122,7 +122,7 @@ pub fn is_local_only(url: &Url) -> bool {
     }
 }
 
-fn class(url: &Url) -> Option<AddressClass> {
+pub(super) fn class(url: &Url) -> Option<AddressClass> {
     match url.host()? {
         Host::Domain(_) => None,
         Host::Ipv4(ip) => AddressClass::of(ip.into()),

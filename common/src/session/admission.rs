@@ -1,4 +1,4 @@
-//! Who may open a session: the token's region, a common protocol version, and no process that a
+//! Who may open a session: the token's region and name, a common protocol version, and no process that a
 //! newer one of the same agent has replaced.
 //!
 //! The door has found the token by then; a token that is unknown or revoked never comes here.
@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::id::{AgentId, BootId};
-use crate::name::Region;
+use crate::name::{Name, Region};
 use crate::session::messages::{Hello, PROTOCOLS};
+use crate::shell;
 use crate::time::Time;
 
 /// Replaced processes that are remembered for each agent.
@@ -31,6 +32,18 @@ pub enum Refusal {
         token: Region,
         /// The agent's.
         agent: Region,
+    },
+    /// The token is bound to another agent name.
+    #[error(
+        "the token is for the agent named `{token}`, but this agent is named `{agent}`; start the \
+         agent with --name {}, or use another token",
+        shell::shell_word(.token.as_str())
+    )]
+    WrongName {
+        /// The name that the token is bound to.
+        token: Name,
+        /// The agent's name.
+        agent: Name,
     },
     /// There is no version that both speak.
     #[error(
@@ -69,6 +82,20 @@ pub fn check(hello: &Hello, token_region: &Region) -> Result<u32, Refusal> {
             theirs_oldest: hello.protocols.oldest,
             theirs_newest: hello.protocols.newest,
         })
+}
+
+/// Checks an agent's name against the name that its token is bound to, if any.
+///
+/// # Errors
+/// The token is bound to another name.
+pub fn check_name(agent: &Name, token_name: Option<&Name>) -> Result<(), Refusal> {
+    match token_name {
+        Some(token) if token != agent => Err(Refusal::WrongName {
+            token: token.clone(),
+            agent: agent.clone(),
+        }),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Which process of each agent is the newest, and which it replaced.

@@ -8,6 +8,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use tonic::{Request, Status};
 use url::{Host, Url};
+use vigilmon_common::join_token::{AGENT_PREFIX, JoinToken};
 use vigilmon_proto::limits::RESPONSE_MAX;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
@@ -60,6 +61,8 @@ pub(crate) struct Client {
     bearer: Bearer,
     /// The project that is meant.
     pub(crate) project: String,
+    /// The URL at which the coordinator was reached.
+    pub(crate) endpoint: String,
 }
 
 macro_rules! services {
@@ -95,6 +98,22 @@ services! {
     demo: DemoServiceClient,
 }
 
+fn reject_agent_token(token: &str) -> Result<(), Failure> {
+    let kind = if JoinToken::resembles(token) {
+        "a join token"
+    } else if token.starts_with(AGENT_PREFIX) {
+        "an agent token"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(
+        exit::DENIED,
+        format!("the token is {kind}, which only agents can use"),
+        "set it as VIGILMON_AGENT_TOKEN for vigilmon-agent; the CLI requires an API token from \
+         `vigilmon token add` or the context file",
+    ))
+}
+
 impl Client {
     /// Connects, or says why not.
     pub(crate) async fn connect(context: &Context) -> Result<Self, Failure> {
@@ -106,6 +125,7 @@ impl Client {
         if !endpoint.starts_with("https://") {
             return Err(bad("the token can only be sent over TLS".to_owned()));
         }
+        reject_agent_token(&context.token)?;
         let token = format!("Bearer {}", context.token).parse();
         let token = token
             .map_err(|_| Failure::new(exit::DENIED, "the token contains invalid characters", ""))?;
@@ -144,6 +164,7 @@ impl Client {
             channel,
             bearer: Bearer(token),
             project: context.project.clone(),
+            endpoint: endpoint.clone(),
         })
     }
 

@@ -173,6 +173,10 @@ impl Term {
                     .is_none()
                     .then(|| process.folder.path().to_owned()),
                 coordinators: Some(coordinators),
+                enrollment: Some(grpc::Enrollment {
+                    listen: process.grpc,
+                    ca: keys.authority.pem().to_owned(),
+                }),
             },
             stop,
             web_sessions: web_sessions.clone(),

@@ -51,6 +51,8 @@ pub struct Surroundings {
     /// The data folder, if the stores are in it.
     pub data: Option<PathBuf>,
     pub coordinators: Option<Arc<dyn Coordinators>>,
+    /// What join tokens contain. Without it, they cannot be created.
+    pub enrollment: Option<super::Enrollment>,
 }
 
 impl Surroundings {

@@ -5,6 +5,7 @@ use vigilmon_common::cluster::Listed;
 use vigilmon_common::fleet::coverage::vacancy_warning;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
+use vigilmon_common::redact;
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -14,6 +15,11 @@ use super::auth::Caller;
 use super::{Api, error, token};
 use crate::engine::{AgentState, AgentView, Directory, Object};
 use crate::store::AgentTokenRecord;
+
+mod enrollment;
+
+pub use enrollment::Enrollment;
+use enrollment::TokenRequest;
 
 /// Most rejected monitors that are answered of an agent.
 const REJECTED_MAX: usize = 100;
@@ -79,7 +85,7 @@ impl FleetService for Api {
     ) -> Result<Response<v1::Region>, Status> {
         let caller = Caller::admin(&request)?;
         let request = request.into_inner();
-        let region = region_id("name", &request.id)?;
+        let region = region_id(&request.id)?;
         let shown = display_name(&request.display_name)?;
         let made = self.engine.create_region(caller.actor(), region, shown);
         let made = made.await.map_err(error::status)?;
@@ -134,12 +140,13 @@ impl FleetService for Api {
     ) -> Result<Response<v1::CreateAgentTokenResponse>, Status> {
         let caller = Caller::admin(&request)?;
         let request = request.into_inner();
-        let region = region_id("region", &request.region)?;
+        let valid = TokenRequest::validate(self, &request).await?;
+        let (region, agent_name) = (valid.region.clone(), valid.agent_name.clone());
         let ttl = request.ttl.as_ref().map(token::ttl).transpose()?;
         let label = token::label(&request.label)?;
         let made = self
             .engine
-            .create_agent_token(caller.actor(), region, label, ttl)
+            .create_agent_token_for(caller.actor(), region, agent_name, label, ttl)
             .await;
         let (record, secret) = made.map_err(error::status)?;
         let token = Some(v1::AgentToken {
@@ -148,6 +155,7 @@ impl FleetService for Api {
         });
         Ok(Response::new(v1::CreateAgentTokenResponse {
             token,
+            join_token: valid.join_token(&secret)?,
             secret,
         }))
     }
@@ -168,6 +176,12 @@ impl FleetService for Api {
     ) -> Result<Response<v1::AgentToken>, Status> {
         let caller = Caller::admin(&request)?;
         let reference = request.into_inner().r#ref;
+        if redact::is_token(&reference) {
+            return Err(Status::invalid_argument(
+                "expected the ID of a token, not the token itself; find the ID with \
+                 `vigilmon agent token list`",
+            ));
+        }
         if reference.parse::<TokenId>().is_err() {
             return Err(error::not_found(Object::AgentToken, &reference));
         }
@@ -208,9 +222,9 @@ impl Api {
 }
 
 /// A region that is to be.
-fn region_id(field: &str, text: &str) -> Result<Region, Status> {
+fn region_id(text: &str) -> Result<Region, Status> {
     Region::parse(text).map_err(|error| {
-        error::invalid_field(field, "is not a valid region name", &error.to_string())
+        error::invalid_field("name", "is not a valid region name", &error.to_string())
     })
 }
 
@@ -315,6 +329,7 @@ fn token_to_wire(token: &AgentTokenRecord) -> v1::AgentToken {
         revoke_time: token.revoked_at.map(timestamp),
         expire_time: token.expires_at.map(timestamp),
         label: token.label.clone(),
+        agent_name: token.agent_name.as_ref().map(ToString::to_string).unwrap_or_default(),
         warning: String::new(),
     }
 }

@@ -88,6 +88,7 @@ const STREAMS_MAX: u32 = 256;
 const HEADERS_MAX: u32 = 80 * 1024;
 
 pub use admin::{Coordinators, Surroundings};
+pub use fleet::Enrollment;
 
 /// What the services of the public API share.
 #[derive(Clone)]

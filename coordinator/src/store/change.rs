@@ -266,6 +266,8 @@ pub struct AgentTokenRecord {
     pub digest: [u8; 32],
     /// The region that it is bound to.
     pub region: Region,
+    /// The only agent name that may use it. `None` allows any name.
+    pub agent_name: Option<Name>,
     /// What the operator calls it; may be empty.
     pub label: String,
     /// When it was made.

@@ -2,6 +2,7 @@
 //!
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`.
+//! `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
 //! Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
@@ -11,9 +12,12 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use vigilmon_tests::background;
 use vigilmon_tests::cli::{Cli, run_without_context};
+use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
+
+use crate::join_tokens::{connected, start_named};
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
@@ -143,6 +147,33 @@ fn a_data_directory_of_format_1_opens_whole() {
 #[test]
 fn a_data_directory_of_format_4_opens_whole() {
     same_silences_and_status_page(&said(4), &opens_whole(4).cli());
+}
+
+#[track_caller]
+fn agent_tokens_of_format_5_admit_any_name(up: &Up) {
+    let said = said(5);
+    let tokens = up.cli().rows(&["agent", "token", "list"]);
+    same_objects(&said["agent_tokens"], &tokens);
+    assert!(tokens.iter().all(|token| token["agent_name"].is_null()));
+    let _agent = start_named(up, said["agent_token"].as_str().unwrap(), "eu-1");
+    connected(&up.cli(), 1);
+}
+
+#[test]
+fn a_data_directory_of_format_5_keeps_its_agent_tokens() {
+    agent_tokens_of_format_5_admit_any_name(&Up::start_in(unpacked(5), &Options::coordinator()));
+}
+
+#[test]
+fn a_database_of_format_5_keeps_its_agent_tokens() {
+    let database = Database::create();
+    database.sql(&std::fs::read_to_string(sample(5, "postgres.sql")).unwrap());
+    let original = unpacked(5);
+    let keys = original.path().join("data");
+    // `embedded` only keeps the harness from creating a database of its own.
+    let options = Options::coordinator().embedded();
+    let options = options.args(&["--store", &database.url(), "--keys", keys.to_str().unwrap()]);
+    agent_tokens_of_format_5_admit_any_name(&Up::start(&options));
 }
 
 /// Restores the sample's backup and compares its settings.

@@ -124,6 +124,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             id: token(number),
             digest: [number as u8; 32],
             region: region.clone(),
+            agent_name: None,
             label: String::new(),
             created_at: BEGIN,
             expires_at: None,

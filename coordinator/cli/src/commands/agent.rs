@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::plural::counted;
+use vigilmon_common::shell;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -13,8 +14,7 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// Most regions that are named beside a new one.
-const BESIDE_MAX: usize = 5;
+mod token_add;
 
 /// What is done with agents.
 #[derive(Debug, Subcommand)]
@@ -50,32 +50,14 @@ pub(crate) struct Named {
 pub(crate) enum TokenCommand {
     /// Create an agent token, and its region if it does not exist
     #[command(after_help = "Examples:\n  \
-        vigilmon agent token add --region eu-west\n  \
+        vigilmon agent token add --region eu-west --join\n  \
+        vigilmon agent token add --region eu-west --join --address 10.0.0.5 --name eu-1\n  \
         vigilmon agent token add --region us-east --ttl 90d --label rack-2")]
-    Add(TokenAddArgs),
+    Add(token_add::TokenAddArgs),
     /// List agent tokens, newest first
     List,
     /// Revoke an agent token and disconnect the agents that use it
     Revoke(TokenId),
-}
-
-/// A new token.
-#[derive(Args, Debug)]
-pub(crate) struct TokenAddArgs {
-    /// Region of the agents that will use the token
-    #[arg(long, value_name = "REGION")]
-    region: String,
-    /// Lifetime of the token, such as 90d [default: no expiry]
-    #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
-    ttl: Option<std::time::Duration>,
-    /// Description of the token
-    #[arg(
-        long,
-        value_name = "TEXT",
-        default_value = "",
-        hide_default_value = true
-    )]
-    label: String,
 }
 
 /// A token by id.
@@ -107,6 +89,12 @@ pub(crate) async fn run(
                 }
                 Format::Table => print(&agents),
             }
+            if agents.is_empty() && format == Format::Table {
+                let region = shell::shell_word(args.region.as_deref().unwrap_or("REGION"));
+                output::note(&format!(
+                    "hint: to add an agent, run `vigilmon agent token add --region {region} --join`"
+                ));
+            }
             Ok(exit::DONE)
         }
         AgentCommand::Show(Named { name }) => {
@@ -128,6 +116,7 @@ pub(crate) async fn run(
             let text = format!("revoked {} in region {}", agent.name, agent.region);
             let code = done(format, &text, &agent_json(&agent));
             warn(&agent.warning);
+            note_valid_token(&agent, client).await;
             Ok(code)
         }
         AgentCommand::Token(command) => token(command, client, format).await,
@@ -136,36 +125,7 @@ pub(crate) async fn run(
 
 async fn token(command: &TokenCommand, client: &Client, format: Format) -> Result<u8, Failure> {
     match command {
-        TokenCommand::Add(args) => {
-            let mut fleet = client.fleet();
-            let known = fleet.list_regions(v1::ListRegionsRequest {}).await?;
-            let known = known.into_inner().regions;
-            let request = v1::CreateAgentTokenRequest {
-                region: args.region.clone(),
-                label: args.label.clone(),
-                ttl: args.ttl.map(vigilmon_proto::convert::duration),
-            };
-            let made = client
-                .fleet()
-                .create_agent_token(request)
-                .await?
-                .into_inner();
-            let token = made.token.unwrap_or_default();
-            let mut value = token_json(&token);
-            value["token"] = json!(made.secret);
-            done(format, &made.secret, &value);
-            if format == Format::Table {
-                output::note(
-                    "the token is shown only once; set it as VIGILMON_AGENT_TOKEN on the agent",
-                );
-            }
-            let known: Vec<&str> = known.iter().map(|region| region.id.as_str()).collect();
-            for line in new_region(&token, &known) {
-                output::note(&line);
-            }
-            warn(&token.warning);
-            Ok(exit::DONE)
-        }
+        TokenCommand::Add(args) => token_add::run(args, client, format).await,
         TokenCommand::List => {
             let request = v1::ListAgentTokensRequest {};
             let tokens = client
@@ -178,10 +138,7 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
                 Format::Json | Format::Yaml => {
                     output::data(format, &tokens.iter().map(token_json).collect::<Value>())
                 }
-                Format::Table => output::table(
-                    ["ID", "REGION…", "STATE", "EXPIRES", "LABEL…"],
-                    tokens.iter().map(token_row).collect(),
-                ),
+                Format::Table => print_tokens(&tokens),
             }
             Ok(exit::DONE)
         }
@@ -203,30 +160,34 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
     }
 }
 
+/// Points out that revoking an agent leaves its token valid.
+async fn note_valid_token(agent: &v1::Agent, client: &Client) {
+    let request = v1::ListAgentTokensRequest {};
+    // The agent is already revoked, so a failure here must not fail the command.
+    let Ok(response) = client.fleet().list_agent_tokens(request).await else {
+        return;
+    };
+    let tokens = response.into_inner().tokens;
+    let token = tokens.iter().find(|token| token.id == agent.token);
+    let Some(token) = token.filter(|token| token_state(token) == "good") else {
+        return;
+    };
+    let revoke = format!("vigilmon agent token revoke {}", token.id);
+    if token.agent_name.is_empty() {
+        warn("the agent's token is still valid, so it can be used under another name");
+        output::note(&format!(
+            "hint: to revoke the token and every agent that uses it, run `{revoke}`"
+        ));
+    } else {
+        output::note("the agent's token is still valid, but no other agent name can use it");
+        output::note(&format!("hint: to revoke the token too, run `{revoke}`"));
+    }
+}
+
 fn warn(warning: &str) {
     if !warning.is_empty() {
         output::note(&format!("warning: {warning}"));
     }
-}
-
-/// What to say of a token that made its region: a mistyped one would vote on every new monitor.
-fn new_region(token: &v1::AgentToken, known: &[&str]) -> Vec<String> {
-    let region = token.region.as_str();
-    if known.contains(&region) {
-        return Vec::new();
-    }
-    let beside = match known {
-        [] => String::new(),
-        few if few.len() <= BESIDE_MAX => format!(" (in addition to {})", few.join(", ")),
-        many => format!(" (in addition to {} others)", many.len()),
-    };
-    vec![
-        format!("created region {region}{beside}; new monitors will be checked from it"),
-        format!(
-            "hint: to undo this, run `vigilmon agent token revoke {}`, then `vigilmon region remove {region}`",
-            token.id
-        ),
-    ]
 }
 
 fn state(agent: &v1::Agent) -> String {
@@ -325,6 +286,27 @@ fn token_state(token: &v1::AgentToken) -> &'static str {
     format::token_state(revoked, expires, format::now())
 }
 
+/// Prints tokens, with a column of agent names if any token is bound to one.
+fn print_tokens(tokens: &[v1::AgentToken]) {
+    let head = ["ID", "REGION…", "STATE", "EXPIRES", "LABEL…"];
+    if tokens.iter().all(|token| token.agent_name.is_empty()) {
+        return output::table(head, tokens.iter().map(token_row).collect());
+    }
+    let with_agent = |token: &v1::AgentToken| {
+        let [id, region, state, expires, label] = token_row(token);
+        let agent = match token.agent_name.as_str() {
+            "" => "-",
+            name => name,
+        };
+        [id, region, agent.to_owned(), state, expires, label]
+    };
+    let [id, region, state, expires, label] = head;
+    output::table(
+        [id, region, "AGENT…", state, expires, label],
+        tokens.iter().map(with_agent).collect(),
+    );
+}
+
 fn token_row(token: &v1::AgentToken) -> [String; 5] {
     let until = token.revoke_time.as_ref().or(token.expire_time.as_ref());
     [
@@ -340,6 +322,7 @@ fn token_json(token: &v1::AgentToken) -> Value {
     json!({
         "id": token.id,
         "region": token.region,
+        "agent_name": format::text(&token.agent_name),
         "label": token.label,
         "state": token_state(token),
         "expires_at": format::time_json(token.expire_time.as_ref()),
@@ -351,28 +334,6 @@ fn token_json(token: &v1::AgentToken) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_region_that_a_token_made_is_told_with_the_way_back() {
-        let of = |region: &str| {
-            let token = v1::AgentToken {
-                id: "t-1".to_owned(),
-                region: region.to_owned(),
-                ..Default::default()
-            };
-            new_region(&token, &["eu-west", "us-east"]).join("\n")
-        };
-        assert_eq!(of("eu-west"), "");
-        let typo = of("eu-wset");
-        assert!(
-            typo.contains("created region eu-wset (in addition to eu-west, us-east); "),
-            "{typo}"
-        );
-        assert!(
-            typo.contains("token revoke t-1`, then `vigilmon region remove eu-wset`"),
-            "{typo}"
-        );
-    }
 
     #[test]
     fn scripts_read_what_is_wrong_with_an_agent() {

@@ -5,6 +5,7 @@
 //! Removing a region requires revoking its tokens, so a removed region does not come back either.
 
 use vigilmon_common::id::TokenId;
+use vigilmon_common::join_token::JoinToken;
 use vigilmon_common::name::Region;
 use vigilmon_runtime::random;
 
@@ -67,6 +68,7 @@ impl Fleet {
             id: TokenId::new(at, bytes),
             digest: file.digest,
             region: region.clone(),
+            agent_name: file.join_token().and_then(JoinToken::name).cloned(),
             label: file.name.clone(),
             created_at: now,
             expires_at: None,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_common::decide::AgentStatus;
 use vigilmon_common::id::{AgentId, TokenId};
-use vigilmon_common::name::Region;
+use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Leave;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -21,6 +21,7 @@ impl Fleet {
         &mut self,
         by: &Actor,
         region: Region,
+        agent_name: Option<Name>,
         label: String,
         ttl: Option<Duration>,
     ) -> Result<(AgentTokenRecord, String), Failure> {
@@ -31,6 +32,7 @@ impl Fleet {
             id: TokenId::new(at, bytes),
             digest: token::digest(&secret),
             region,
+            agent_name,
             label,
             created_at: now,
             expires_at: ttl.map(|ttl| now + ttl),
@@ -49,7 +51,10 @@ impl Fleet {
         self.add_region(by, record.region.clone()).await?;
         let now = self.context.clock.now();
         let object = format!("agent_token {}", record.id);
-        let detail = format!("region {}", record.region);
+        let detail = match &record.agent_name {
+            Some(name) => format!("region {}, agent {name}", record.region),
+            None => format!("region {}", record.region),
+        };
         let changes = vec![
             Change::PutAgentToken(record.clone()),
             audit::entry(

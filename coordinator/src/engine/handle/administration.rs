@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::name::Region;
+use vigilmon_common::name::{Name, Region};
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
@@ -86,8 +86,23 @@ impl Handle {
         label: String,
         ttl: Option<Duration>,
     ) -> Result<(AgentTokenRecord, String), CommandError> {
+        self.create_agent_token_for(by, region, None, label, ttl).await
+    }
+
+    /// Like [`Self::create_agent_token`], but can bind the token to one agent name.
+    ///
+    /// # Errors
+    /// The engine is stopping.
+    pub async fn create_agent_token_for(
+        &self,
+        by: Actor,
+        region: Region,
+        agent_name: Option<Name>,
+        label: String,
+        ttl: Option<Duration>,
+    ) -> Result<(AgentTokenRecord, String), CommandError> {
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_agent_token(&by, region, label, ttl).await })
+            Box::pin(async move { fleet.create_agent_token(&by, region, agent_name, label, ttl).await })
         })
         .await
     }

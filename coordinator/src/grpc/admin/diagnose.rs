@@ -152,8 +152,8 @@ fn regions(directory: &Directory) -> Vec<Finding> {
             None => (
                 format!("{region} has no agent"),
                 format!(
-                    "run `vigilmon agent token add --region {region}` and start an agent with \
-                     the token"
+                    "run `vigilmon agent token add --region {region} --join` and start an agent \
+                     with the token"
                 ),
             ),
         };
@@ -211,8 +211,8 @@ fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
         let region = region.map_or("REGION", Region::as_str);
         let text = "there are no agents, so no checks are running".to_owned();
         let remedy = format!(
-            "create a token with `vigilmon agent token add --region {region}` and start an agent \
-             with it"
+            "create a token with `vigilmon agent token add --region {region} --join` and start an \
+             agent with it"
         );
         return vec![finding("agents", FindingLevel::Warn, text, &remedy)];
     }
@@ -262,7 +262,8 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
         let text = format!("{name} cannot check {denied}: the address is not allowed");
         found.push(warn(
             text,
-            "allow the network on the agent with --allow-net CIDR",
+            "allow the network on the agent with --allow-net CIDR, or set \
+             VIGILMON_ALLOW_NET=private for all private networks",
         ));
     }
     let others = agent.rejected.len() - denied;
@@ -300,8 +301,8 @@ fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
         };
         let text = format!("the token of {who} in {region} {expiry}");
         let remedy = format!(
-            "run `vigilmon agent token add --region {region}`, restart each agent with the new \
-             token, then run `vigilmon agent token revoke {id}`"
+            "run `vigilmon agent token add --region {region} --join`, restart each agent with the \
+             new token, then run `vigilmon agent token revoke {id}`"
         );
         Some(finding("agents", FindingLevel::Warn, text, &remedy))
     });

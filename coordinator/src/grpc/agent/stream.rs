@@ -123,6 +123,7 @@ impl Session {
         out: Outbound,
     ) -> Result<(Self, Vec<Effect>), Status> {
         let protocol = admission::check(&hello, &token.region).map_err(|r| refused(&r))?;
+        admission::check_name(&hello.name, token.agent_name.as_ref()).map_err(|r| refused(&r))?;
         let clock = service.engine.clock();
         let steps = ClockSteps::new(Arc::clone(clock));
         let (at, bytes) = random::for_id(clock.now());

@@ -44,7 +44,7 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
         .create_agent_token(v1::CreateAgentTokenRequest {
             region: "eu-west".to_owned(),
             label: "rack 7".to_owned(),
-            ttl: None,
+            ..Default::default()
         })
         .await
         .unwrap()

@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (5, 6_791_767_407_164_321_989),
+        (6, 10_427_962_093_728_253_795),
         "stored messages changed: raise FORMAT, and list it in docs/operations/upgrading.md"
     );
 }

@@ -526,6 +526,7 @@ pub(super) fn agent_token(n: u64) -> AgentTokenRecord {
         id: TokenId::from_bytes(bytes(n)),
         digest: [9; 32],
         region: region(n),
+        agent_name: Some("rack-1".parse().unwrap()),
         label: "first".to_owned(),
         created_at: DAY_START,
         expires_at: Some(DAY_START),

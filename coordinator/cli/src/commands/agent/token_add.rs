@@ -1,0 +1,162 @@
+//! `vigilmon agent token add`
+
+use clap::Args;
+use serde_json::json;
+use vigilmon_proto::v1;
+
+use super::{token_json, warn};
+use crate::client::Client;
+use crate::failure::{Failure, exit};
+use crate::output::{self, Format};
+
+/// The maximum number of existing regions that are listed next to a new one.
+const BESIDE_MAX: usize = 5;
+
+/// A new token.
+#[derive(Args, Debug)]
+pub(crate) struct TokenAddArgs {
+    /// Region of the agents that will use the token
+    #[arg(long, value_name = "REGION")]
+    region: String,
+    /// Print a join token, which also contains the coordinator's addresses and CA certificate
+    #[arg(long)]
+    join: bool,
+    /// Address at which agents reach the coordinator's gRPC port: HOST, HOST:PORT or an https URL.
+    /// Repeatable [default: chosen by the coordinator]
+    #[arg(long, value_name = "ADDRESS", requires = "join")]
+    address: Vec<String>,
+    /// Allow only the agent with this name to use the token [default: any name]
+    #[arg(long, value_name = "NAME", value_parser = crate::flags::non_empty)]
+    name: Option<String>,
+    /// Lifetime of the token, such as 90d [default: no expiry]
+    #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
+    ttl: Option<std::time::Duration>,
+    /// Description of the token
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
+    label: String,
+}
+
+pub(super) async fn run(args: &TokenAddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let mut fleet = client.fleet();
+    let known = fleet.list_regions(v1::ListRegionsRequest {}).await?;
+    let known = known.into_inner().regions;
+    let request = v1::CreateAgentTokenRequest {
+        region: args.region.clone(),
+        label: args.label.clone(),
+        ttl: args.ttl.map(vigilmon_proto::convert::duration),
+        agent_name: args.name.clone().unwrap_or_default(),
+        join: args.join,
+        addresses: args.address.clone(),
+        caller_endpoint: client.endpoint.clone(),
+    };
+    let created = fleet.create_agent_token(request).await;
+    let created = created.map_err(with_flag_names)?.into_inner();
+    let (token, join) = (created.token.unwrap_or_default(), created.join_token);
+    // An older coordinator ignores the request fields that it does not know.
+    if (args.join && join.is_none()) || (args.name.is_some() && token.agent_name.is_empty()) {
+        let request = v1::RevokeAgentTokenRequest { r#ref: token.id };
+        fleet.revoke_agent_token(request).await?;
+        return Err(Failure::new(
+            exit::FAILED,
+            "the coordinator is too old for --join and --name",
+            "upgrade the coordinator, or omit these options",
+        ));
+    }
+    let secret = join.as_ref().map_or(&created.secret, |join| &join.secret);
+    match format {
+        Format::Table => {
+            output::lines(std::slice::from_ref(secret));
+            print_next_step(join.as_ref());
+        }
+        Format::Json | Format::Yaml => {
+            let mut value = token_json(&token);
+            value["token"] = json!(secret);
+            value["addresses"] = json!(join.as_ref().map(|join| &join.addresses));
+            output::data(format, &value);
+        }
+    }
+    let known: Vec<&str> = known.iter().map(|region| region.id.as_str()).collect();
+    for line in new_region(&token, &known) {
+        output::note(&line);
+    }
+    warn(&token.warning);
+    warn(&join.unwrap_or_default().warning);
+    Ok(exit::DONE)
+}
+
+/// Replaces the names of request fields that differ from their flags.
+fn with_flag_names(status: tonic::Status) -> Failure {
+    let mut failure = Failure::from(status);
+    for message in &mut failure.messages {
+        for (field, flag) in [("--agent-name:", "--name:"), ("--addresses:", "--address:")] {
+            if message.starts_with(field) {
+                message.replace_range(..field.len(), flag);
+            }
+        }
+    }
+    failure
+}
+
+fn print_next_step(join: Option<&v1::JoinToken>) {
+    let Some(join) = join else {
+        output::note("the token is shown only once; set it as VIGILMON_AGENT_TOKEN on the agent");
+        return output::note(
+            "hint: with --join, the token also contains the address and the CA certificate",
+        );
+    };
+    output::note(&format!("agents will connect to {}", join.addresses.join(", ")));
+    output::note("the token is shown only once; start an agent with it:");
+    output::note("  VIGILMON_AGENT_TOKEN=TOKEN vigilmon-agent");
+}
+
+/// What to say of a token that made its region: a mistyped one would vote on every new monitor.
+fn new_region(token: &v1::AgentToken, known: &[&str]) -> Vec<String> {
+    let region = token.region.as_str();
+    if known.contains(&region) {
+        return Vec::new();
+    }
+    let beside = match known {
+        [] => String::new(),
+        few if few.len() <= BESIDE_MAX => format!(" (in addition to {})", few.join(", ")),
+        many => format!(" (in addition to {} others)", many.len()),
+    };
+    vec![
+        format!("created region {region}{beside}; new monitors will be checked from it"),
+        format!(
+            "hint: to undo this, run `vigilmon agent token revoke {}`, then `vigilmon region remove {region}`",
+            token.id
+        ),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_region_that_a_token_made_is_told_with_the_way_back() {
+        let of = |region: &str| {
+            let token = v1::AgentToken {
+                id: "t-1".to_owned(),
+                region: region.to_owned(),
+                ..Default::default()
+            };
+            new_region(&token, &["eu-west", "us-east"]).join("\n")
+        };
+        assert_eq!(of("eu-west"), "");
+        let typo = of("eu-wset");
+        assert!(
+            typo.contains("created region eu-wset (in addition to eu-west, us-east); "),
+            "{typo}"
+        );
+        assert!(
+            typo.contains("token revoke t-1`, then `vigilmon region remove eu-wset`"),
+            "{typo}"
+        );
+    }
+}

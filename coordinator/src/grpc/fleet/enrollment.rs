@@ -1,0 +1,148 @@
+//! Validates requests for agent tokens, and packs new tokens as join tokens.
+//!
+//! Everything that can fail happens before the token is created, so that a rejected request leaves
+//! neither a token nor a region behind.
+
+use std::net::SocketAddr;
+
+use tonic::Status;
+use url::Url;
+use vigilmon_common::join_token::{self, JoinToken, Reachability};
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::v1;
+
+use crate::grpc::{Api, error};
+use crate::tls::CA_FILE;
+
+/// What agents need to know about this coordinator's gRPC server.
+#[derive(Clone, Debug)]
+pub struct Enrollment {
+    /// The address that it listens on.
+    pub listen: SocketAddr,
+    /// The certificate of the coordinator's own CA, in PEM format.
+    pub ca: String,
+}
+
+/// A valid request for an agent token.
+pub(super) struct TokenRequest {
+    pub(super) region: Region,
+    pub(super) agent_name: Option<Name>,
+    /// Set if a join token was requested.
+    join: Option<Join>,
+}
+
+struct Join {
+    addresses: Vec<Url>,
+    ca: Vec<u8>,
+    warning: String,
+}
+
+impl TokenRequest {
+    pub(super) async fn validate(
+        api: &Api,
+        request: &v1::CreateAgentTokenRequest,
+    ) -> Result<Self, Status> {
+        let mut problems = Problems::none();
+        let region = Region::parse(&request.region)
+            .map_err(|e| problems.add("region", "is not a valid region name", e.to_string()));
+        let agent_name = Some(&request.agent_name)
+            .filter(|name| !name.is_empty())
+            .map(|name| Name::parse(name))
+            .transpose()
+            .map_err(|e| problems.add("agent_name", "is not a valid agent name", e.to_string()));
+        let join = if request.join {
+            Join::prepare(api, request, &mut problems).await?
+        } else {
+            if !request.addresses.is_empty() {
+                problems.add("addresses", "applies only to join tokens", "set `join`");
+            }
+            None
+        };
+        let (Ok(region), Ok(agent_name), true) = (region, agent_name, problems.is_empty()) else {
+            return Err(error::invalid(&problems));
+        };
+        let valid = Self {
+            region,
+            agent_name,
+            join,
+        };
+        // Packing can fail only because of the other parts, so any secret reveals the failure.
+        valid.join_token(join_token::AGENT_PREFIX)?;
+        Ok(valid)
+    }
+
+    /// The join token for `secret`, if one was requested.
+    pub(super) fn join_token(&self, secret: &str) -> Result<Option<v1::JoinToken>, Status> {
+        let Some(join) = &self.join else {
+            return Ok(None);
+        };
+        let token = JoinToken::new(
+            join.addresses.clone(),
+            self.region.clone(),
+            secret.into(),
+            join.ca.clone(),
+            self.agent_name.clone(),
+        );
+        let token = token.map_err(cannot_create)?;
+        let shown = |url: &Url| format!("https://{}", vigilmon_common::proxy::authority(url));
+        Ok(Some(v1::JoinToken {
+            secret: token.encode().expose().to_owned(),
+            addresses: join.addresses.iter().map(shown).collect(),
+            warning: join.warning.clone(),
+        }))
+    }
+}
+
+impl Join {
+    /// Returns `None` after adding invalid addresses to `problems`.
+    async fn prepare(
+        api: &Api,
+        request: &v1::CreateAgentTokenRequest,
+        problems: &mut Problems,
+    ) -> Result<Option<Self>, Status> {
+        let enrollment = api.surroundings.enrollment.as_ref();
+        let Enrollment { listen, ca } =
+            enrollment.ok_or_else(|| cannot_create("the coordinator has no CA"))?;
+        let given = match join_token::parse_addresses(&request.addresses, listen.port(), "addresses") {
+            Ok(given) => given,
+            Err(invalid) => {
+                problems.extend(invalid);
+                return Ok(None);
+            }
+        };
+        let mut coordinators = api.surroundings.coordinators().await?;
+        // One that is down is still included, because it may only be restarting.
+        coordinators.sort_by_key(|one| one.is_gone());
+        let advertised = coordinators.into_iter();
+        let public_url = Url::parse(&api.public_url).ok();
+        let public_host = public_url.as_ref().and_then(Url::host_str);
+        let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+        let reachability = Reachability {
+            listen: *listen,
+            caller_endpoint: request.caller_endpoint.clone(),
+            public_host: public_host.unwrap_or_default().to_owned(),
+            advertised: advertised.map(|one| one.member.identity.address).collect(),
+            interfaces: interfaces.iter().map(|i| (i.name.clone(), i.ip())).collect(),
+        };
+        let are_defaults = given.is_empty();
+        let addresses = match are_defaults {
+            true => reachability.default_addresses(),
+            false => given,
+        };
+        let warning = reachability.warning(&addresses, are_defaults);
+        let certificates = vigilmon_runtime::tls::certificates(ca.as_bytes(), CA_FILE);
+        let certificates = certificates.map_err(cannot_create)?;
+        Ok(Some(Self {
+            addresses,
+            ca: certificates.first().map(|ca| ca.to_vec()).unwrap_or_default(),
+            warning: warning.unwrap_or_default(),
+        }))
+    }
+}
+
+fn cannot_create(cause: impl std::fmt::Display) -> Status {
+    Status::failed_precondition(format!(
+        "cannot create a join token: {cause}; create a plain agent token instead"
+    ))
+}

@@ -1,0 +1,106 @@
+SET statement_timeout = 0;
+SET lock_timeout = 0;
+SET idle_in_transaction_session_timeout = 0;
+SET client_encoding = 'UTF8';
+SET standard_conforming_strings = on;
+SELECT pg_catalog.set_config('search_path', '', false);
+SET check_function_bodies = false;
+SET xmloption = content;
+SET client_min_messages = warning;
+SET row_security = off;
+CREATE SCHEMA vigilmon;
+SET default_tablespace = '';
+SET default_table_access_method = heap;
+CREATE TABLE vigilmon.claim (
+    line bigint NOT NULL,
+    no bigint NOT NULL,
+    term bigint NOT NULL,
+    upto bigint NOT NULL
+);
+CREATE TABLE vigilmon.history_audit (
+    k bytea NOT NULL,
+    v bytea NOT NULL
+)
+WITH (toast_tuple_target='8160');
+ALTER TABLE ONLY vigilmon.history_audit ALTER COLUMN v SET STORAGE EXTERNAL;
+CREATE TABLE vigilmon.history_marks (
+    k bytea NOT NULL,
+    v bytea NOT NULL
+)
+WITH (toast_tuple_target='8160');
+ALTER TABLE ONLY vigilmon.history_marks ALTER COLUMN v SET STORAGE EXTERNAL;
+CREATE TABLE vigilmon.history_meta (
+    k bytea NOT NULL,
+    v bytea NOT NULL
+)
+WITH (toast_tuple_target='8160');
+ALTER TABLE ONLY vigilmon.history_meta ALTER COLUMN v SET STORAGE EXTERNAL;
+CREATE TABLE vigilmon.leader (
+    id smallint NOT NULL,
+    term bigint DEFAULT 0 NOT NULL,
+    name text DEFAULT ''::text NOT NULL,
+    address text DEFAULT ''::text NOT NULL,
+    until timestamp with time zone DEFAULT '1970-01-01 00:00:00+00'::timestamp with time zone NOT NULL,
+    format bigint DEFAULT 0 NOT NULL,
+    status text DEFAULT 'open'::text NOT NULL,
+    keys bytea DEFAULT '\x'::bytea NOT NULL,
+    context bytea DEFAULT '\x'::bytea NOT NULL,
+    epoch bytea DEFAULT '\x'::bytea NOT NULL,
+    epoch_since bigint DEFAULT 0 NOT NULL,
+    CONSTRAINT leader_id_check CHECK ((id = 1))
+);
+CREATE TABLE vigilmon.member (
+    name text NOT NULL,
+    address text NOT NULL,
+    version text NOT NULL,
+    format bigint NOT NULL,
+    settings text NOT NULL,
+    since_ms bigint NOT NULL,
+    clock_ms bigint NOT NULL,
+    seen timestamp with time zone NOT NULL
+);
+CREATE TABLE vigilmon.state (
+    k bytea NOT NULL,
+    v bytea NOT NULL
+);
+INSERT INTO vigilmon.claim VALUES (0, 0, 0, 0);
+INSERT INTO vigilmon.claim VALUES (1, 0, 0, 0);
+INSERT INTO vigilmon.claim VALUES (2, 0, 0, 0);
+INSERT INTO vigilmon.claim VALUES (0, 1, 1798268425693, 0);
+INSERT INTO vigilmon.claim VALUES (1, 1, 1798268425693, 0);
+INSERT INTO vigilmon.claim VALUES (2, 1, 1798268425693, 0);
+INSERT INTO vigilmon.claim VALUES (1, 2, 1798268425693, 0);
+INSERT INTO vigilmon.claim VALUES (0, 2, 1798268425693, 5);
+INSERT INTO vigilmon.claim VALUES (0, 3, 1798268425942, 5);
+INSERT INTO vigilmon.claim VALUES (1, 3, 1798268425942, 0);
+INSERT INTO vigilmon.claim VALUES (2, 2, 1798268425942, 0);
+INSERT INTO vigilmon.claim VALUES (1, 4, 1798268425942, 0);
+INSERT INTO vigilmon.claim VALUES (0, 4, 1798268425942, 6);
+INSERT INTO vigilmon.claim VALUES (1, 5, 1798268425942, 0);
+INSERT INTO vigilmon.history_audit VALUES ('\x800001a2b1269309000000000000000100000001', '\x011092ccb492d6681a0b636f6f7264696e61746f72220c746f6b656e2e6372656174652a2a746f6b656e2030316132623132362d393330392d376164662d623663392d303730373562663333653433320c636f6e746578742e746f6d6c3a0a726f6c652061646d696e40014801');
+INSERT INTO vigilmon.history_audit VALUES ('\x800001a2b12693dd000000000000000200000001', '\x0110bacfb492d6681a0c636f6e746578742e746f6d6c220a726567696f6e2e6164642a09726567696f6e2065753202657540024801');
+INSERT INTO vigilmon.history_audit VALUES ('\x800001a2b12693e1000000000000000300000001', '\x0110c2cfb492d6681a0c636f6e746578742e746f6d6c22126167656e745f746f6b656e2e6372656174652a306167656e745f746f6b656e2030316132623132362d393365312d376536622d393339612d31373634363032626533353932067261636b2d313a09726567696f6e20657540034801');
+INSERT INTO vigilmon.history_audit VALUES ('\x800001a2b126941d000000000000000400000001', '\x0110bad0b492d6681a0c636f6e746578742e746f6d6c22126167656e745f746f6b656e2e6372656174652a306167656e745f746f6b656e2030316132623132362d393431642d376438302d396365302d30326638376563666135613832036f6c643a09726567696f6e20657540044801');
+INSERT INTO vigilmon.history_audit VALUES ('\x800001a2b1269509000000000000000500000001', '\x011092d4b492d6681a0c636f6e746578742e746f6d6c22126167656e745f746f6b656e2e7265766f6b652a306167656e745f746f6b656e2030316132623132362d393431642d376438302d396365302d30326638376563666135613832036f6c6440054801');
+INSERT INTO vigilmon.history_marks VALUES ('\x800001a2b126318000', '\x010880c6b192d66810c0efb892d668');
+INSERT INTO vigilmon.history_meta VALUES ('\x73756d6d6172696573', '\x');
+INSERT INTO vigilmon.leader VALUES (1, 1798268425942, '', '127.0.0.1:8541', '1970-01-01 00:00:00+00', 5, 'open', '\xbd9a5691ff92afd64bd0f8421d703fb83a827760c0d94161d2a7bf96a628ff93', '\x0192ddd1f819f691080090dc199c4c5ff09a3d0e76b177a9dcaaf482da90303eb7b0e33743a32fa745556571bed5ac86b04b12fc41aa3b85d164a3c811ec464570beae4685f322814107637000109dd8a78fd37f5cd5306016d829cd803112b273881b77fe', '\x', 0);
+INSERT INTO vigilmon.state VALUES ('\x40000000010165706f6368', '\x010a1001a2b126914775d89b97b23c3cf1be6a');
+INSERT INTO vigilmon.state VALUES ('\x4000000001086575', '\x010a02657518bacfb492d668');
+INSERT INTO vigilmon.state VALUES ('\x40000000010a01a2b12693e17e6b939a1764602be359', '\x010a1001a2b12693e17e6b939a1764602be3591220bb901fe26e380a53f2e3ba74d0ab72e5cebe5852f97812aa22e68c593e7beb281a02657522067261636b2d3128c2cfb492d668');
+INSERT INTO vigilmon.state VALUES ('\x40000000010a01a2b126941d7d809ce002f87ecfa5a8', '\x010a1001a2b126941d7d809ce002f87ecfa5a81220886957f275a7989b071a8d5af67b6dba162b6bfd1a65a9d570c6236442c9eca01a02657522036f6c6428bad0b492d6683892d4b492d668');
+INSERT INTO vigilmon.state VALUES ('\x40000000010b01a2b12693097adfb6c907075bf33e43', '\x010a1001a2b12693097adfb6c907075bf33e4312209f5c2695375c0840da00b4a8cd8ea6b70afa469a5462a66ec638ccb5aae1e8ad1a0561646d696e220764656661756c742a0c636f6e746578742e746f6d6c3092ccb492d668');
+ALTER TABLE ONLY vigilmon.claim
+    ADD CONSTRAINT claim_pkey PRIMARY KEY (line, no);
+ALTER TABLE ONLY vigilmon.history_audit
+    ADD CONSTRAINT history_audit_pkey PRIMARY KEY (k);
+ALTER TABLE ONLY vigilmon.history_marks
+    ADD CONSTRAINT history_marks_pkey PRIMARY KEY (k);
+ALTER TABLE ONLY vigilmon.history_meta
+    ADD CONSTRAINT history_meta_pkey PRIMARY KEY (k);
+ALTER TABLE ONLY vigilmon.leader
+    ADD CONSTRAINT leader_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY vigilmon.member
+    ADD CONSTRAINT member_pkey PRIMARY KEY (name, address);
+ALTER TABLE ONLY vigilmon.state
+    ADD CONSTRAINT state_pkey PRIMARY KEY (k);
