@@ -111,7 +111,8 @@ impl Reachability {
         let of_family = |is_ipv4: bool| {
             let is_bridge = |name: &str| BRIDGES.iter().any(|prefix| name.starts_with(prefix));
             let interfaces = self.interfaces.iter();
-            let usable = interfaces.filter(|(name, ip)| ip.is_ipv4() == is_ipv4 && !is_bridge(name));
+            let usable =
+                interfaces.filter(|(name, ip)| ip.is_ipv4() == is_ipv4 && !is_bridge(name));
             let texts: Vec<_> = usable.map(|(_, ip)| ip.to_string()).collect();
             self.split_local(texts.iter()).1
         };
@@ -182,7 +183,9 @@ mod tests {
         let cluster = Reachability {
             caller_endpoint: "https://mon.example.org:18441".to_owned(),
             public_host: "mon.example.org".to_owned(),
-            advertised: ["10.0.0.6:8441", "mon.example.org:8441"].map(String::from).to_vec(),
+            advertised: ["10.0.0.6:8441", "mon.example.org:8441"]
+                .map(String::from)
+                .to_vec(),
             ..coordinator("0.0.0.0:8441")
         };
         let expected = "mon.example.org:18441 mon.example.org:8441 10.0.0.6:8441";

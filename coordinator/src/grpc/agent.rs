@@ -157,7 +157,9 @@ async fn first<T>(inbound: &mut Streaming<T>, what: &str) -> Result<T, Status> {
 
 fn refused(refusal: &Refusal) -> Status {
     match refusal {
-        Refusal::WrongRegion { .. } | Refusal::WrongName { .. } => error::denied(refusal.to_string(), ""),
+        Refusal::WrongRegion { .. } | Refusal::WrongName { .. } => {
+            error::denied(refusal.to_string(), "")
+        }
         Refusal::NoCommonProtocol { .. } | Refusal::Replaced => {
             Status::failed_precondition(refusal.to_string())
         }

@@ -329,7 +329,11 @@ fn token_to_wire(token: &AgentTokenRecord) -> v1::AgentToken {
         revoke_time: token.revoked_at.map(timestamp),
         expire_time: token.expires_at.map(timestamp),
         label: token.label.clone(),
-        agent_name: token.agent_name.as_ref().map(ToString::to_string).unwrap_or_default(),
+        agent_name: token
+            .agent_name
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
         warning: String::new(),
     }
 }

@@ -311,7 +311,8 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     run(&["channel", "deliveries", HOOK, "--resend", &id(&sent)]);
 
     let token = run(&[
-        "agent", "token", "add", "--region", "sa-east", "--label", "rack", "--join", "--name", "sa-1",
+        "agent", "token", "add", "--region", "sa-east", "--label", "rack", "--join", "--name",
+        "sa-1",
     ]);
     run(&["agent", "token", "list"]);
     run(&["agent", "token", "revoke", &id(&token)]);

@@ -132,7 +132,9 @@ fn default_addresses_are_reachable_from_another_host() {
 
     // The address that a remote CLI uses is known to work.
     let endpoint = "https://10.77.0.99:8441";
-    let added = cli.within(&remote).json(&add(&["--join", "--endpoint", endpoint]));
+    let added = cli
+        .within(&remote)
+        .json(&add(&["--join", "--endpoint", endpoint]));
     assert_eq!(added["addresses"], json!([endpoint]));
 }
 
@@ -148,7 +150,10 @@ fn a_token_from_a_standby_lists_every_coordinator_and_survives_a_failover() {
         cli.run(&["coordinator", "list"]).out.contains("standby")
     });
     let added = cli.json(&add(&["--join"]));
-    let addresses = cluster.nodes.iter().map(|node| format!("https://{}", node.grpc()));
+    let addresses = cluster
+        .nodes
+        .iter()
+        .map(|node| format!("https://{}", node.grpc()));
     assert_eq!(added["addresses"], addresses.collect::<Value>());
 
     cluster.nodes[0].stop();
@@ -161,7 +166,14 @@ fn a_token_from_a_standby_lists_every_coordinator_and_survives_a_failover() {
 fn invalid_options_are_reported_together_and_create_nothing() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
-    let bad = ["--address", "0.0.0.0", "--address", "http://a.test", "--name", "a/b"];
+    let bad = [
+        "--address",
+        "0.0.0.0",
+        "--address",
+        "http://a.test",
+        "--name",
+        "a/b",
+    ];
     let rejected = cli.run(&add(&[&["--join"], &bad[..]].concat()));
     assert_eq!((rejected.code, rejected.out.as_str()), (1, ""));
     for expected in [
@@ -176,7 +188,13 @@ fn invalid_options_are_reported_together_and_create_nothing() {
     assert!(cli.rows(&["agent", "token", "list"]).is_empty());
     assert!(cli.rows(&["region", "list"]).is_empty());
 
-    let good = ["--join", "--address", "a.test,b.test:443", "--address", "fd00::1"];
+    let good = [
+        "--join",
+        "--address",
+        "a.test,b.test:443",
+        "--address",
+        "fd00::1",
+    ];
     let port = up.grpc().replace("127.0.0.1", "");
     let expected = json!([
         format!("https://a.test{port}"),
@@ -192,7 +210,10 @@ fn a_bound_token_admits_only_its_agent_name_even_after_a_restart() {
     let cli = up.cli();
     let token = cli.ok(&add(&["--name", "eu-1"]));
     up.start_again(&Options::coordinator());
-    assert_eq!(cli.rows(&["agent", "token", "list"])[0]["agent_name"], "eu-1");
+    assert_eq!(
+        cli.rows(&["agent", "token", "list"])[0]["agent_name"],
+        "eu-1"
+    );
     assert!(cli.ok(&["agent", "token", "list"]).contains(" eu-1 "));
 
     let other = start_named(&up, &token, "eu-2");
@@ -203,7 +224,11 @@ fn a_bound_token_admits_only_its_agent_name_even_after_a_restart() {
     let _named = start_named(&up, &token, "eu-1");
     assert_eq!(connected(&cli, 1)[0]["name"], "eu-1");
     let revoked = cli.run(&["agent", "revoke", "eu-1"]);
-    assert!(revoked.err.contains("no other agent name"), "{}", revoked.err);
+    assert!(
+        revoked.err.contains("no other agent name"),
+        "{}",
+        revoked.err
+    );
 }
 
 #[test]
@@ -216,7 +241,10 @@ fn revoking_an_agent_reports_its_token_for_as_long_as_that_is_valid() {
     connected(&cli, 1);
     let notes = cli.run(&["agent", "revoke", "eu-1"]).err;
     assert!(notes.contains("still valid"), "{notes}");
-    assert!(notes.contains(&format!("`vigilmon agent token revoke {id}`")), "{notes}");
+    assert!(
+        notes.contains(&format!("`vigilmon agent token revoke {id}`")),
+        "{notes}"
+    );
     cli.ok(&["agent", "token", "revoke", id]);
     let again = cli.run(&["agent", "revoke", "eu-1"]);
     assert_eq!((again.code, again.err.as_str()), (0, ""));

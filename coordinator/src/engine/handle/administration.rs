@@ -86,7 +86,8 @@ impl Handle {
         label: String,
         ttl: Option<Duration>,
     ) -> Result<(AgentTokenRecord, String), CommandError> {
-        self.create_agent_token_for(by, region, None, label, ttl).await
+        self.create_agent_token_for(by, region, None, label, ttl)
+            .await
     }
 
     /// Like [`Self::create_agent_token`], but can bind the token to one agent name.
@@ -102,7 +103,11 @@ impl Handle {
         ttl: Option<Duration>,
     ) -> Result<(AgentTokenRecord, String), CommandError> {
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_agent_token(&by, region, agent_name, label, ttl).await })
+            Box::pin(async move {
+                fleet
+                    .create_agent_token(&by, region, agent_name, label, ttl)
+                    .await
+            })
         })
         .await
     }

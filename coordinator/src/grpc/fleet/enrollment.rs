@@ -104,13 +104,14 @@ impl Join {
         let enrollment = api.surroundings.enrollment.as_ref();
         let Enrollment { listen, ca } =
             enrollment.ok_or_else(|| cannot_create("the coordinator has no CA"))?;
-        let given = match join_token::parse_addresses(&request.addresses, listen.port(), "addresses") {
-            Ok(given) => given,
-            Err(invalid) => {
-                problems.extend(invalid);
-                return Ok(None);
-            }
-        };
+        let given =
+            match join_token::parse_addresses(&request.addresses, listen.port(), "addresses") {
+                Ok(given) => given,
+                Err(invalid) => {
+                    problems.extend(invalid);
+                    return Ok(None);
+                }
+            };
         let mut coordinators = api.surroundings.coordinators().await?;
         // One that is down is still included, because it may only be restarting.
         coordinators.sort_by_key(|one| one.is_gone());
@@ -123,7 +124,10 @@ impl Join {
             caller_endpoint: request.caller_endpoint.clone(),
             public_host: public_host.unwrap_or_default().to_owned(),
             advertised: advertised.map(|one| one.member.identity.address).collect(),
-            interfaces: interfaces.iter().map(|i| (i.name.clone(), i.ip())).collect(),
+            interfaces: interfaces
+                .iter()
+                .map(|i| (i.name.clone(), i.ip()))
+                .collect(),
         };
         let are_defaults = given.is_empty();
         let addresses = match are_defaults {
@@ -135,7 +139,10 @@ impl Join {
         let certificates = certificates.map_err(cannot_create)?;
         Ok(Some(Self {
             addresses,
-            ca: certificates.first().map(|ca| ca.to_vec()).unwrap_or_default(),
+            ca: certificates
+                .first()
+                .map(|ca| ca.to_vec())
+                .unwrap_or_default(),
             warning: warning.unwrap_or_default(),
         }))
     }

@@ -41,7 +41,11 @@ pub(crate) struct TokenAddArgs {
     label: String,
 }
 
-pub(super) async fn run(args: &TokenAddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+pub(super) async fn run(
+    args: &TokenAddArgs,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
     let mut fleet = client.fleet();
     let known = fleet.list_regions(v1::ListRegionsRequest {}).await?;
     let known = known.into_inner().regions;
@@ -109,7 +113,10 @@ fn print_next_step(join: Option<&v1::JoinToken>) {
             "hint: with --join, the token also contains the address and the CA certificate",
         );
     };
-    output::note(&format!("agents will connect to {}", join.addresses.join(", ")));
+    output::note(&format!(
+        "agents will connect to {}",
+        join.addresses.join(", ")
+    ));
     output::note("the token is shown only once; start an agent with it:");
     output::note("  VIGILMON_AGENT_TOKEN=TOKEN vigilmon-agent");
 }
