@@ -179,6 +179,9 @@ fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
 
     let mut server = container.start("up");
     assert_eq!(stdout(&container.exec("up --health")), "");
+    // The running server skips invalid token files, so they must not fail its health check.
+    fs::write(container.folder.path().join("eu.token"), "invalid").unwrap();
+    stdout(&container.exec("up --health --provision /var/lib"));
     let add = |host: &str| container.exec(&format!("monitor add own --tcp {host}:8440"));
     assert_contains(&stderr(&add("10.77.0.1")), &["VIGILMON_ALLOW_NET=private"]);
 

@@ -98,7 +98,11 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         metrics: args.metrics.clone(),
         ..DaemonFlags::default()
     };
-    let checked = flags.check().map_err(|found| problems.extend(found));
+    let checked = match args.health {
+        true => flags.check_running(),
+        false => flags.check(),
+    };
+    let checked = checked.map_err(|found| problems.extend(found));
     let given = all_over("--references", &args.references, Vec::new());
     let references = references::read(&given, &mut problems);
     let (options, logging) = match checked {
