@@ -1,1 +1,5 @@
-//! The Debian packages and the tarball, under systemd.
+//! The Debian packages and the tarball, under systemd, and the script that builds them.
+
+mod artifacts;
+mod lifecycle;
+mod machine;
