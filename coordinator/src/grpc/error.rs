@@ -18,6 +18,7 @@ use std::collections::HashMap;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, FieldViolation, LocalizedMessage, StatusExt};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact;
 
 use super::etag;
 use crate::engine::{self, CommandError, Object};
@@ -37,6 +38,14 @@ pub(super) fn status(error: CommandError) -> Status {
     let message = cut(&error.to_string(), MESSAGE_MAX);
     match error {
         CommandError::Invalid(problems) => invalid(&problems),
+        CommandError::NotFound { object, reference } if redact::is_token(&reference) => {
+            let message = format!(
+                "expected the ID or name of the {}, but got a token; use the `list` command to \
+                 find the ID",
+                object.as_str()
+            );
+            about(Code::NotFound, message, object, "")
+        }
         CommandError::NotFound { object, reference } => {
             about(Code::NotFound, message, object, &reference)
         }

@@ -5,7 +5,6 @@ use vigilmon_common::cluster::Listed;
 use vigilmon_common::fleet::coverage::vacancy_warning;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
-use vigilmon_common::redact;
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -176,12 +175,6 @@ impl FleetService for Api {
     ) -> Result<Response<v1::AgentToken>, Status> {
         let caller = Caller::admin(&request)?;
         let reference = request.into_inner().r#ref;
-        if redact::is_token(&reference) {
-            return Err(Status::invalid_argument(
-                "expected the ID of a token, not the token itself; find the ID with \
-                 `vigilmon agent token list`",
-            ));
-        }
         if reference.parse::<TokenId>().is_err() {
             return Err(error::not_found(Object::AgentToken, &reference));
         }

@@ -70,11 +70,12 @@ fn an_agent_joins_vigilmon_up_with_nothing_but_the_token() {
     let as_api_token = cli.run(&["agent", "list", "--token", token]);
     assert_eq!(as_api_token.code, 5);
     assert!(as_api_token.err.contains("is a join token"));
-    let as_id = cli.run(&["agent", "token", "revoke", token]);
-    assert!(as_id.err.contains("expected the ID"));
+    let as_id = cli.run(&["agent", "token", "revoke", token]).err
+        + &cli.run(&["agent", "revoke", token]).err;
+    assert_eq!(as_id.matches("expected the ID").count(), 2);
     let secret = JoinToken::parse(token).unwrap().secret().clone();
     let (audit, logs) = (cli.ok(&["audit"]), up.process().log() + &process.log());
-    for text in [added.err, as_api_token.err, as_id.err, audit, logs] {
+    for text in [added.err, as_api_token.err, as_id, audit, logs] {
         assert!(!text.contains(&token[..20]) && !text.contains(secret.expose()));
     }
 }
