@@ -24,8 +24,18 @@ pub(crate) fn is_own_group(gid: u32) -> bool {
     groups.iter().any(|group| group.as_raw() == gid)
 }
 
-/// The cause of a failure to create or write to a directory, and the fix.
+/// The cause of a failure to create a directory or a new file in it, and the fix.
 pub(crate) fn explain_unwritable(directory: &Path, error: &io::Error) -> String {
+    explain(directory, error, "")
+}
+
+/// Like [`explain_unwritable`], for a directory whose existing files must be writable too.
+pub(crate) fn explain_unwritable_tree(directory: &Path, error: &io::Error) -> String {
+    explain(directory, error, " -R")
+}
+
+/// `flag` is passed to the suggested `chown` and `chmod` commands.
+fn explain(directory: &Path, error: &io::Error, flag: &str) -> String {
     let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
     let shown = shell_word(&directory.to_string_lossy());
     let existing = nearest_existing(directory);
@@ -37,20 +47,24 @@ pub(crate) fn explain_unwritable(directory: &Path, error: &io::Error) -> String 
             "read-only file system; mount a volume at {shown} that UID {uid} can write to, \
              without `:ro` or `readOnly`"
         ),
-        ErrorKind::PermissionDenied => {
+        ErrorKind::PermissionDenied => explain_blocked(directory).unwrap_or_else(|| {
+            let mut detail = ownership(existing);
+            let chown = format!("chown{flag} {uid}:{gid} {shown}");
             let fix = if existing != directory {
-                format!("`mkdir -p {shown} && chown {uid}:{gid} {shown}`")
+                format!("mkdir -p {shown} && {chown}")
+            } else if check_writable(directory).is_ok() {
+                detail = " on a file in the directory".to_owned();
+                format!("{chown} && chmod{flag} u+rwX {shown}")
             } else if directory.metadata().is_ok_and(|it| it.uid() == uid) {
-                format!("`chown -R {uid}:{gid} {shown} && chmod -R u+rwX {shown}`")
+                format!("{chown} && chmod{flag} u+rwX {shown}")
             } else {
-                format!("`chown -R {uid}:{gid} {shown}`")
+                chown
             };
             format!(
-                "permission denied for UID {uid}{}; run {fix}, or in Kubernetes set \
-                 securityContext.fsGroup to {gid}",
-                ownership(existing)
+                "permission denied for UID {uid}{detail}; run `{fix}`, or in Kubernetes set \
+                 securityContext.fsGroup to {gid}"
             )
-        }
+        }),
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
             format!("{error}; free up space for UID {uid}, or enlarge the volume")
         }
@@ -65,14 +79,33 @@ pub(crate) fn explain_unreadable(path: &Path, error: &io::Error) -> String {
     if error.kind() != ErrorKind::PermissionDenied {
         return error.to_string();
     }
+    if let Some(blocked) = explain_blocked(path) {
+        return blocked;
+    }
     let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
-    let existing = nearest_existing(path);
+    let flag = if path.is_dir() { " -R" } else { "" };
     format!(
-        "permission denied for UID {uid}{}; run `chown -R {uid}:{gid} {}`, or in Kubernetes set \
+        "permission denied for UID {uid}{}; run `chown{flag} {uid}:{gid} {}`, or in Kubernetes set \
          securityContext.fsGroup to {gid}",
-        ownership(existing),
-        shell_word(&existing.to_string_lossy())
+        ownership(path),
+        shell_word(&path.to_string_lossy())
     )
+}
+
+/// Explains that a parent directory cannot be entered. It may be someone's home directory, so the
+/// fix is not a command that would give it away.
+fn explain_blocked(path: &Path) -> Option<String> {
+    let parent = nearest_existing(path);
+    let is_blocked = parent != path && rustix::fs::access(parent, Access::EXEC_OK).is_err();
+    let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
+    is_blocked.then(|| {
+        format!(
+            "permission denied for UID {uid}{}; give that UID access to the directory and the \
+             files that it needs (chown, chmod), or in Kubernetes set securityContext.fsGroup to \
+             {gid}",
+            ownership(parent)
+        )
+    })
 }
 
 fn nearest_existing(path: &Path) -> &Path {
@@ -102,7 +135,7 @@ mod tests {
         let uid = format!("UID {}", geteuid().as_raw());
         for (path, kind, fix) in [
             (parent.path(), ErrorKind::PermissionDenied, "fsGroup"),
-            (parent.path(), ErrorKind::PermissionDenied, "chmod -R u+rwX"),
+            (parent.path(), ErrorKind::PermissionDenied, "chmod u+rwX"),
             (&missing, ErrorKind::PermissionDenied, "mkdir -p"),
             (&missing, ErrorKind::ReadOnlyFilesystem, "mount a volume"),
             (parent.path(), ErrorKind::StorageFull, "free up space"),

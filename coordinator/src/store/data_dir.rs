@@ -46,7 +46,7 @@ impl Drop for DataDir {
 pub enum DataDirError {
     /// It cannot be made, read or written.
     #[error("cannot use the data directory {}: {}. Alternatively, choose another directory with \
-         --data", .folder.display(), volume::explain_unwritable(.folder, .error))]
+         --data", .folder.display(), volume::explain_unwritable_tree(.folder, .error))]
     Unusable {
         /// The folder.
         folder: PathBuf,
