@@ -335,7 +335,10 @@ fn replicas_without_a_persistent_directory_share_tokens_and_add_none() {
     cluster.nodes[0].stop();
     init(&keys, "us");
     cluster.leader_among(&[1]);
-    assert_eq!(regions(&cluster.nodes[1].cli()), ["eu", "us"]);
+    let cli = cluster.nodes[1].cli();
+    wait::until_a_command_says("the new leader adds the region", WITHIN, || {
+        regions(&cli) == ["eu", "us"]
+    });
 
     cluster.nodes[1].stop();
     cluster.add(provision);

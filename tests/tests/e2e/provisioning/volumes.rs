@@ -172,3 +172,25 @@ fn an_unwritable_volume_is_one_error_with_the_cause_the_uid_and_the_fix() {
         }
     }
 }
+
+#[test]
+fn an_inaccessible_parent_is_named_without_a_command_that_gives_it_away() {
+    let root = accessible_directory();
+    let home = root.path().join("home");
+    init(&home.join("keys"), "eu");
+    set_access(&home, 0o600);
+    let plan = super::coordinator()
+        .within(&unprivileged())
+        .args(["--check-config", "--provision"]);
+    let output = plan.args([home.join("keys")]).command().output().unwrap();
+    set_access(&home, 0o700);
+    let error = text(&output.stderr);
+    assert!(
+        error.contains(&format!("{} has owner", home.display())),
+        "{error}"
+    );
+    assert!(
+        error.contains("mode 600") && !error.contains("chown -R"),
+        "{error}"
+    );
+}
