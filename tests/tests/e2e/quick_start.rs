@@ -1,7 +1,5 @@
 //! Runs the commands of the README and the quick start as written, except for ports and paths.
 
-use std::fs;
-
 use serde_json::Value;
 use vigilmon_tests::docs::{Reader, blocks, page};
 use vigilmon_tests::process::Process;
@@ -206,8 +204,6 @@ fn regions_on_machines_of_their_own_do_the_main_job() {
     let regions = ["us-east", "eu-west", "ap-southeast"];
     let made: Vec<&str> = printed.lines().collect();
     assert_eq!(made.len(), regions.len(), "{printed}");
-    let authority = fs::read_to_string(data.join("ca.pem")).unwrap();
-    newcomer.reader.write("ca.pem", &authority);
     for (region, token) in regions.iter().zip(made) {
         newcomer.reader.write(&format!("{region}.token"), token);
         newcomer.start(&here(&agent).replace("eu-west", region));
