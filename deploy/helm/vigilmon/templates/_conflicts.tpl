@@ -1,0 +1,137 @@
+{{/*
+Each template here prints one line per conflict between values, with its cause and its fix.
+values.schema.json checks keys and types. Formats that need an explanation are checked here, because
+the schema's error would only quote a regular expression.
+*/}}
+
+{{- define "vigilmon.coordinatorConflicts" -}}
+{{- $values := .Values.coordinator -}}
+{{- if and (gt (int $values.replicas) 1) (not .Values.postgres.existingSecret) }}
+coordinator.replicas is {{ $values.replicas }}, but the embedded store supports one coordinator. Set postgres.existingSecret, or set coordinator.replicas=1.
+{{- end }}
+{{- if and $values.persistence.existingClaim .Values.postgres.existingSecret }}
+coordinator.persistence.existingClaim is set, but coordinators on PostgreSQL use no volume. Remove it, or remove postgres.existingSecret.
+{{- else if and $values.persistence.existingClaim (not $values.persistence.enabled) }}
+coordinator.persistence.existingClaim is set, but persistence is disabled. Remove it, or set coordinator.persistence.enabled=true.
+{{- end }}
+{{- if and .Values.smtp.existingSecret (not .Values.smtp.from) }}
+smtp.existingSecret is set without a sender address. Set smtp.from.
+{{- else if and .Values.smtp.from (not .Values.smtp.existingSecret) }}
+smtp.from is set without an SMTP server. Set smtp.existingSecret to a Secret that contains the SMTP URL.
+{{- end }}
+{{- if not (regexMatch `^(?i)https?://([a-z0-9][a-z0-9._-]*|\[[0-9a-f]*:[0-9a-f:.]+\])(:[0-9]+)?(/[a-z0-9._~/-]*)?$` (trim $values.publicUrl)) }}
+coordinator.publicUrl is not a valid URL. Use http:// or https://, a host, and optionally a port and path, such as https://vigilmon.example.com.
+{{- else if .Values.ingress.enabled }}
+{{- $url := urlParse (trim $values.publicUrl) }}
+{{- if regexMatch "^(localhost|[0-9.]+|.*:.*)$" (lower $url.hostname) }}
+ingress.enabled is true, but the host of coordinator.publicUrl is {{ $url.hostname }}. Set coordinator.publicUrl to a URL with a DNS name, such as https://vigilmon.example.com.
+{{- else if and .Values.ingress.tlsSecret (ne $url.scheme "https") }}
+ingress.tlsSecret is set, but coordinator.publicUrl starts with http://. Use https://, or remove ingress.tlsSecret.
+{{- end }}
+{{- end }}
+{{- with .Values.grpcService }}
+{{- if and .enabled .nodePort (eq .type "ClusterIP") }}
+grpcService.nodePort is set, but a ClusterIP Service has no node port. Remove it, or set grpcService.type=NodePort.
+{{- end }}
+{{- if and .enabled .loadBalancerSourceRanges (ne .type "LoadBalancer") }}
+grpcService.loadBalancerSourceRanges is set, but grpcService.type is {{ .type }}. Remove it, or set grpcService.type=LoadBalancer.
+{{- end }}
+{{- end }}
+{{- include "vigilmon.podConflicts" (dict "path" "coordinator" "values" $values "env" (include "vigilmon.coordinatorEnv" .) "data" "/var/lib/vigilmon") }}
+{{- end -}}
+
+{{- define "vigilmon.agentsOnlyConflicts" -}}
+{{- if not .Values.agents.regions }}
+coordinator.enabled is false and agents.regions is empty, so there is nothing to install. Add a region, or set coordinator.enabled=true.
+{{- end }}
+{{- $needCoordinator := dict
+  "coordinator.replicas" (gt (int .Values.coordinator.replicas) 1)
+  "coordinator.maintenance" .Values.coordinator.maintenance
+  "coordinator.persistence.existingClaim" .Values.coordinator.persistence.existingClaim
+  "existingSecret" .Values.existingSecret
+  "grpcService.enabled" .Values.grpcService.enabled
+  "ingress.enabled" .Values.ingress.enabled
+  "postgres.existingSecret" .Values.postgres.existingSecret
+  "smtp.existingSecret" .Values.smtp.existingSecret
+  "smtp.from" .Values.smtp.from
+}}
+{{- range $key, $isSet := $needCoordinator }}
+{{- if $isSet }}
+{{ $key }} applies to the coordinator, but coordinator.enabled is false. Remove it, or set coordinator.enabled=true.
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "vigilmon.regionConflicts" -}}
+{{- $names := dict -}}
+{{- $tokens := dict -}}
+{{- range $index, $entry := include "vigilmon.regions" . | fromJsonArray }}
+{{- $path := printf "agents.regions[%d]" $index }}
+{{- if or (gt (len .name) 40) (not (regexMatch "^[a-z0-9]+(-[a-z0-9]+)*$" .name)) }}
+{{ $path }} has the invalid name {{ quote .name }}. Use 1 to 40 lowercase letters and digits, optionally separated by single hyphens, such as us-east.
+{{- else if hasKey $names .name }}
+agents.regions lists the region {{ .name }} more than once. Keep one entry, and set its replicas for more agents.
+{{- end }}
+{{- $_ := set $names .name true }}
+{{- if .existingSecret }}
+{{- $token := printf "%s/%s" .existingSecret (.key | default "token") }}
+{{- if and (hasKey $tokens $token) (ne (get $tokens $token) .name) }}
+The regions {{ get $tokens $token }} and {{ .name }} use the same token, but a token is valid for one region. Change {{ $path }}.existingSecret or {{ $path }}.key.
+{{- end }}
+{{- $_ := set $tokens $token .name }}
+{{- else if not $.Values.coordinator.enabled }}
+The region {{ .name }} has no join token, and coordinator.enabled is false. Set {{ $path }}.existingSecret to a Secret that contains the output of `vigilmon agent token add --region {{ .name }} --join`.
+{{- else if eq .name "admin" }}
+The region admin cannot have a generated token, because admin.token contains the admin token. Rename the region, or set {{ $path }}.existingSecret.
+{{- else if .key }}
+{{ $path }}.key is set without a Secret. Remove it, or set {{ $path }}.existingSecret.
+{{- end }}
+{{- $values := include "vigilmon.regionValues" (list $ $entry) | fromYaml }}
+{{- $pod := dict "env" (include "vigilmon.agentEnv" (list $ $values)) "data" "/var/lib/vigilmon-agent" }}
+{{- $inherited := dict }}
+{{- range $key, $value := $values }}
+{{- if not (hasKey $entry $key) }}{{ $_ := set $inherited $key $value }}{{ end }}
+{{- end }}
+{{- include "vigilmon.podConflicts" (merge (dict "path" $path "values" $entry) $pod) }}
+{{- include "vigilmon.podConflicts" (merge (dict "path" "agents" "values" $inherited) $pod) }}
+{{- end }}
+{{- end -}}
+
+{{/* Conflicts in the values of a coordinator's or an agent's pod. Arguments: path, values, env, data. */}}
+{{- define "vigilmon.podConflicts" -}}
+{{- $valueOf := dict
+  "VIGILMON_ALLOW_NET" "allowNet"
+  "VIGILMON_GRPC_NAMES" "coordinator.grpcNames"
+  "VIGILMON_PUBLIC_URL" "coordinator.publicUrl"
+  "VIGILMON_REGION" "agents.regions"
+  "VIGILMON_REGIONS" "agents.regions"
+  "VIGILMON_SMTP_FROM" "smtp.from"
+  "VIGILMON_SMTP_URL" "smtp.existingSecret"
+  "VIGILMON_STORE" "postgres.existingSecret"
+}}
+{{- with .values.image }}
+{{- if regexMatch "(@|:[^/]*$)" .repository }}
+{{ $.path }}.image.repository contains a tag or digest. Move it to {{ $.path }}.image.tag, as TAG or TAG@DIGEST.
+{{- end }}
+{{- end }}
+{{- $own := list }}
+{{- range fromYamlArray .env }}{{ $own = append $own .name }}{{ end }}
+{{- range .values.extraEnv }}
+{{- if has .name $own }}
+{{ $.path }}.extraEnv contains {{ .name }}, which the chart sets. Remove it{{ with get $valueOf .name }}, and use {{ . }}{{ end }}.
+{{- end }}
+{{- end }}
+{{- range .values.extraVolumes }}
+{{- if has .name (list "data" "credentials") }}
+{{ $.path }}.extraVolumes contains the name {{ .name }}, which the chart uses. Rename the volume.
+{{- end }}
+{{- end }}
+{{- range .values.extraVolumeMounts }}
+{{- if has (clean .mountPath) (list $.data "/run/vigilmon") }}
+{{ $.path }}.extraVolumeMounts contains the path {{ .mountPath }}, which the chart mounts. Use another path.
+{{- end }}
+{{- end }}
+{{- range $label, $_ := pick (.values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "vigilmon-region" }}
+{{ $.path }}.podLabels contains {{ $label }}, which the chart uses to select pods. Remove it.
+{{- end }}
+{{- end -}}
