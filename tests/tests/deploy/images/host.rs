@@ -1,7 +1,5 @@
 //! A user's Docker host: Podman behind a `docker` command, and the checks that the tests share.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -15,10 +13,8 @@ use super::podman::{Podman, finish, succeeded};
 pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
 pub(super) const PAGE: &str = "operations/docker.md";
 
-const DOCKER: &str = r#"#!/bin/sh
-if [ "$1" = compose ]; then shift; exec docker-compose "$@"; fi
-exec podman "$@"
-"#;
+const DOCKER: &str = r#"if [ "$1" = compose ]; then shift; exec docker-compose "$@"; fi
+exec podman "$@""#;
 
 pub(super) struct Host {
     pub(super) podman: Podman,
@@ -27,10 +23,7 @@ pub(super) struct Host {
 impl Host {
     pub(super) fn start() -> Self {
         let podman = Podman::start();
-        let docker = podman.directory().join("bin/docker");
-        fs::create_dir(podman.directory().join("bin")).unwrap();
-        fs::write(&docker, DOCKER).unwrap();
-        fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
+        podman.install_script("docker", DOCKER);
         Self { podman }
     }
 

@@ -32,6 +32,8 @@ pub(crate) const AGENT_IMAGE: &str = "vigilmon-agent";
 pub(crate) const NETWORK: &str = "test";
 /// Read-only image storage that all hosts share. It disappears with the tests' private `/run`.
 const IMAGE_STORE: &str = "/run/podman-images";
+/// Where Debian installs Netavark and its DNS server.
+const HELPERS: &str = "/usr/lib/podman";
 
 /// Removes its containers and files when dropped, and prints their logs if the test failed.
 pub(crate) struct Podman {
@@ -51,6 +53,7 @@ impl Podman {
         };
         podman.create_namespace();
         podman.write_configuration();
+        podman.separate_dns();
         LOADED.call_once(|| podman.load_images());
         let subnet = format!("10.201.{}.0/24", podman.number);
         podman.ok(&["network", "create", "--subnet", &subnet, NETWORK]);
@@ -152,6 +155,28 @@ impl Podman {
         listed.out.lines().map(str::to_owned).collect()
     }
 
+    /// Writes an executable script to the `bin` subdirectory of [`Self::directory`].
+    pub(super) fn install_script(&self, name: &str, script: &str) {
+        // If this process wrote the file, a concurrent fork could inherit it and make it "busy".
+        let install =
+            r#"mkdir -p bin && printf '#!/bin/sh\n%s\n' "$1" >"bin/$0" && chmod +x "bin/$0""#;
+        let plan = Plan::new("sh").args(["-c", install, name, script]);
+        succeeded(finish(plan.folder(self.directory()).command()));
+    }
+
+    /// Podman always passes Netavark the same directory in `/run`, through which all hosts would
+    /// share the first one's DNS server.
+    fn separate_dns(&self) {
+        let own = self.directory().join("netavark");
+        fs::create_dir(&own).unwrap();
+        let own = own.display();
+        let script = format!(
+            r#"[ "$1" != --config ] || shift 2
+exec {HELPERS}/netavark --config {own} "$@""#
+        );
+        self.install_script("netavark", &script);
+    }
+
     fn name(&self) -> String {
         format!("podman-host{}", self.number)
     }
@@ -194,6 +219,7 @@ log_driver = "k8s-file"
 [engine]
 cgroup_manager = "cgroupfs"
 events_logger = "file"
+helper_binaries_dir = ["{directory}/bin", "{HELPERS}"]
 lock_type = "file"
 pull_policy = "never"
 runtime = "runc"
