@@ -85,9 +85,9 @@ jobs:
     needs: [version, test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    environment: release
     permissions:
       contents: write # to create the release
-      packages: write # to push the images
     env:
       VERSION: ${{ needs.version.outputs.version }}
     steps:
@@ -100,14 +100,16 @@ jobs:
           merge-multiple: true
       - name: Package the chart and write the checksums of all artifacts
         run: deploy/release chart
-      - name: Push the images to this repository's container registry
+      - name: Push the images, if a registry is configured
+        if: vars.IMAGE_NAMESPACE != ''
         env:
-          GH_TOKEN: ${{ github.token }}
+          NAMESPACE: ${{ vars.IMAGE_NAMESPACE }}
+          REGISTRY_USERNAME: ${{ vars.REGISTRY_USERNAME }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
         run: |
-          namespace=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}
-          docker login "${namespace%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker login "${NAMESPACE%%/*}" --username "$REGISTRY_USERNAME" --password-stdin <<<"$REGISTRY_PASSWORD"
           for name in vigilmon vigilmon-agent; do
-            image=$namespace/$name
+            image=$NAMESPACE/$name
             for arch in amd64 arm64; do
               docker load --input "target/deploy/$name-$VERSION-image-$arch.tar"
               docker tag "$name:$VERSION" "$image:$VERSION-$arch"
