@@ -53,7 +53,7 @@ impl Podman {
         };
         podman.create_namespace();
         podman.write_configuration();
-        podman.separate_dns();
+        podman.wrap_netavark();
         LOADED.call_once(|| podman.load_images());
         let subnet = format!("10.201.{}.0/24", podman.number);
         podman.ok(&["network", "create", "--subnet", &subnet, NETWORK]);
@@ -164,15 +164,22 @@ impl Podman {
         succeeded(finish(plan.folder(self.directory()).command()));
     }
 
-    /// Podman always passes Netavark the same directory in `/run`, through which all hosts would
-    /// share the first one's DNS server.
-    fn separate_dns(&self) {
+    /// Works around two problems of Podman 4's networks:
+    ///
+    /// - Podman always passes Netavark the same directory in `/run`, through which all hosts would
+    ///   share the first one's DNS server.
+    /// - Unless it is set explicitly, a bridge's MAC address changes as containers come and go. Running
+    ///   containers then lose their gateway until their ARP entry expires.
+    fn wrap_netavark(&self) {
         let own = self.directory().join("netavark");
         fs::create_dir(&own).unwrap();
         let own = own.display();
         let script = format!(
             r#"[ "$1" != --config ] || shift 2
-exec {HELPERS}/netavark --config {own} "$@""#
+{HELPERS}/netavark --config {own} "$@" || exit
+ip -brief link show type bridge | while read -r name _ mac _; do
+    ip link set "$name" address "$mac"
+done"#
         );
         self.install_script("netavark", &script);
     }
