@@ -2,12 +2,11 @@
 //! and kept; its token stays valid over restarts.
 
 use std::fs;
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
+use vigilmon_runtime::files;
 
 use crate::engine::{Actor, Handle, NewApiToken};
 
@@ -109,15 +108,5 @@ pub fn read(path: &Path) -> anyhow::Result<Context> {
 /// # Errors
 /// It cannot be written.
 pub fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
-    let beside = path.with_extension("new");
-    let mut options = fs::OpenOptions::new();
-    let mut file = options
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&beside)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&beside, path)
+    files::replace(path, text.as_bytes(), 0o600)
 }

@@ -5,11 +5,11 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use vigilmon_runtime::volume;
 
 use crate::secret::{self, SecretKey};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::{Authority, CA_FILE, CA_KEY_FILE};
-use crate::volume;
 
 pub(crate) const FILES: [&str; 3] = [secret::FILE, CA_FILE, CA_KEY_FILE];
 /// The gRPC server certificate in the data directory. Every start writes it, and a restore does not.

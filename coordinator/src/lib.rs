@@ -25,5 +25,4 @@ pub mod smtp;
 pub mod store;
 pub mod tls;
 pub mod token;
-mod volume;
 pub mod web_sessions;

@@ -10,11 +10,10 @@ use vigilmon_common::join_token::{self, JoinToken};
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::text;
-use vigilmon_runtime::files;
+use vigilmon_runtime::{files, volume};
 
 use crate::tls::{CA_FILE, contains_ca};
 use crate::token::{self, AGENT_PREFIX, API_PREFIX};
-use crate::volume;
 
 /// The file with an API token of the admin role.
 pub(crate) const ADMIN_FILE: &str = "admin.token";

@@ -6,9 +6,9 @@
 //!
 //! What this module does not do: it knows not what it seals, and it does not rotate keys.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,11 +16,10 @@ use aws_lc_rs::aead::{AES_256_GCM, Aad, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::hmac;
 use vigilmon_common::text;
-use vigilmon_runtime::random;
+use vigilmon_runtime::{files, random, volume};
 use zeroize::Zeroizing;
 
 use crate::store::{Seal, SealError};
-use crate::volume;
 
 /// The key's file within the data folder.
 pub const FILE: &str = "secret.key";
@@ -103,7 +102,8 @@ impl SecretKey {
             Ok(key) => Ok(Self::from_bytes(&key)),
             Err(KeyError::File { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
                 let key = Zeroizing::new(random::bytes::<KEY_LEN>());
-                create(&path, &key).map_err(|error| KeyError::File { path, error })?;
+                files::replace(&path, encode(&key).as_bytes(), 0o600)
+                    .map_err(|error| KeyError::File { path, error })?;
                 Ok(Self::from_bytes(&key))
             }
             Err(error) => Err(error),
@@ -256,26 +256,6 @@ fn parse(text: &[u8]) -> Option<Zeroizing<[u8; KEY_LEN]>> {
         *byte = u8::try_from(high * 16 + low).ok()?;
     }
     Some(key)
-}
-
-/// Writes the key under another name and moves it: there is never half a key. Durable when it
-/// returns, for what it seals will be.
-fn create(path: &Path, key: &[u8; KEY_LEN]) -> io::Result<()> {
-    let text = encode(key);
-    let draft = path.with_extension("key.new");
-    let _ = fs::remove_file(&draft);
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&draft)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&draft, path)?;
-    match path.parent() {
-        Some(folder) => File::open(folder)?.sync_all(),
-        None => Ok(()),
-    }
 }
 
 #[cfg(test)]

@@ -6,9 +6,8 @@
 //! accept loop is `accept`'s.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use rcgen::{
@@ -17,8 +16,7 @@ use rcgen::{
 };
 use rustls_pki_types::CertificateDer;
 use sha2::{Digest, Sha256};
-
-use crate::volume;
+use vigilmon_runtime::{files, volume};
 
 mod accept;
 pub(crate) mod client_certificate;
@@ -234,24 +232,11 @@ fn read(path: &Path) -> Result<String, TlsError> {
     })
 }
 
-/// Writes a new file whole: first beside it, then in its place.
 fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), TlsError> {
-    let beside = path.with_extension("new");
-    let wrap = |error| TlsError::File {
+    files::replace(path, bytes, mode).map_err(|error| TlsError::File {
         path: path.to_owned(),
         error,
-    };
-    let mut file = fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&beside)
-        .map_err(wrap)?;
-    file.write_all(bytes)
-        .and_then(|()| file.sync_all())
-        .map_err(wrap)?;
-    fs::rename(&beside, path).map_err(wrap)
+    })
 }
 
 /// The names that a coordinator answers to: this machine's and those of its listener.

@@ -1,14 +1,19 @@
-//! Files that users write, read whole and within a bound: their encoding is
-//! [`vigilmon_common::text`]'s matter.
+//! Reads small files with a size limit, and writes files atomically.
+//!
+//! [`vigilmon_common::text`] decodes what is read.
 
-use std::fs::File;
-use std::io::{Error, Read, Result};
-use std::path::Path;
+use std::fs::{self, File};
+use std::io::{Error, ErrorKind, Read, Result, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::path::{Path, PathBuf};
 
 use vigilmon_common::text;
 
+use crate::random;
+
 /// Longest file that holds one value, such as a token.
 pub const VALUE_MAX: u64 = 64 * 1024;
+const TEMPORARY_SUFFIX: &str = ".tmp";
 
 /// The text of a file.
 ///
@@ -35,6 +40,101 @@ pub fn value(path: &Path) -> Result<String> {
     let text = text(path, VALUE_MAX)?;
     let value = text::value(&text).map_err(|error| Error::other(format!("the file {error}")))?;
     Ok(value.to_owned())
+}
+
+/// Creates or replaces a file atomically and durably. Writers of one path must not overlap.
+///
+/// # Errors
+/// The file cannot be written. The previous contents remain.
+pub fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<()> {
+    // The name is fixed, so that crashes cannot accumulate temporary files.
+    let temporary = temporary_path(path, "");
+    remove_if_exists(&temporary)?;
+    write_new(&temporary, contents, mode)
+        .and_then(|_| fs::rename(&temporary, path))
+        .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
+    sync_parent(path)
+}
+
+/// Creates a file atomically and durably. If root calls this, the owner of the directory owns it.
+///
+/// # Errors
+/// The file cannot be written, or it exists ([`ErrorKind::AlreadyExists`]).
+pub fn create_new(path: &Path, contents: &[u8], mode: u32) -> Result<()> {
+    let temporary = temporary_path(path, &format!(".{:x}", random::number()));
+    let created = write_new(&temporary, contents, mode).and_then(|file| {
+        // After `sudo`, the service that owns the directory must be able to read the file. Only
+        // root may do this, so a failure is normal.
+        let owner = parent(path).metadata()?;
+        let _ = fchown(&file, Some(owner.uid()), Some(owner.gid()));
+        match fs::hard_link(&temporary, path) {
+            // The file system has no hard links, so only a lock of the caller protects the file.
+            Err(_) if path.symlink_metadata().is_err() => fs::rename(&temporary, path),
+            linked => linked,
+        }
+    });
+    let _ = fs::remove_file(&temporary);
+    created?;
+    sync_parent(path)
+}
+
+/// Durably deletes a file if it exists, and whatever an interrupted [`replace`] left behind.
+///
+/// # Errors
+/// The file cannot be deleted.
+pub fn remove(path: &Path) -> Result<()> {
+    remove_if_exists(&temporary_path(path, ""))?;
+    remove_if_exists(path)?;
+    sync_parent(path)
+}
+
+/// Whether a file name is one that an interrupted [`replace`] or [`create_new`] leaves behind.
+#[must_use]
+pub fn is_temporary(name: &str) -> bool {
+    name.starts_with('.') && name.ends_with(TEMPORARY_SUFFIX)
+}
+
+fn temporary_path(path: &Path, infix: &str) -> PathBuf {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    path.with_file_name(format!(".{name}{infix}{TEMPORARY_SUFFIX}"))
+}
+
+fn write_new(path: &Path, contents: &[u8], mode: u32) -> Result<File> {
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(mode)
+        .open(path)?;
+    file.write_all(contents)?;
+    file.sync_all()?;
+    Ok(file)
+}
+
+fn remove_if_exists(path: &Path) -> Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        other => other,
+    }
+}
+
+fn parent(path: &Path) -> &Path {
+    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+fn sync_parent(path: &Path) -> Result<()> {
+    match File::open(parent(path))?.sync_all() {
+        // Some network file systems cannot sync a directory.
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::InvalidInput | ErrorKind::Unsupported
+            ) =>
+        {
+            Ok(())
+        }
+        other => other,
+    }
 }
 
 #[cfg(test)]
@@ -74,5 +174,29 @@ mod tests {
             assert!(!refused.contains("hunter"), "{refused}");
         }
         std::fs::remove_dir_all(&folder).unwrap();
+    }
+
+    #[test]
+    fn only_replace_overwrites_a_file_and_no_temporary_file_remains() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        let count = || fs::read_dir(&directory).unwrap().count();
+        create_new(&path, b"first", 0o644).unwrap();
+        let error = create_new(&path, b"second", 0o644).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::AlreadyExists);
+        assert_eq!((value(&path).unwrap().as_str(), count()), ("first", 1));
+
+        let leftover = temporary_path(&path, "");
+        assert!(is_temporary(
+            &leftover.file_name().unwrap().to_string_lossy()
+        ));
+        fs::write(&leftover, "interrupted").unwrap();
+        replace(&path, b"third", 0o600).unwrap();
+        assert_eq!((value(&path).unwrap().as_str(), count()), ("third", 1));
+        assert_eq!(path.metadata().unwrap().mode() & 0o777, 0o600);
+
+        fs::write(&leftover, "interrupted").unwrap();
+        remove(&path).unwrap();
+        assert_eq!(count(), 0);
     }
 }

@@ -18,3 +18,4 @@ pub mod telemetry;
 pub mod terminal;
 pub mod tls;
 pub mod tls_failure;
+pub mod volume;

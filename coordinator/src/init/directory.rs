@@ -1,19 +1,19 @@
 //! Stores the entries of `init --out` as files.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
+use std::fs::{DirBuilder, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, ensure};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::shell::shell_word;
-use vigilmon_runtime::random;
+use vigilmon_runtime::{files, volume};
 
 use super::{Destination, Entries};
 use crate::store::DataDir;
 use crate::tls::CA_FILE;
-use crate::{keys, provision, volume};
+use crate::{keys, provision};
 
 /// The directories for tokens and keys, which may be the same. Locked until this is dropped.
 pub(super) struct Directories {
@@ -43,7 +43,7 @@ impl Directories {
         Ok(Self {
             tokens: tokens.to_owned(),
             keys: keys.to_owned(),
-            // Not every file system has locks. `create` never replaces a file even without them.
+            // Not every file system has locks. Even without them, no file is replaced.
             _locks: locks.inspect(|file| drop(file.lock())).collect(),
         })
     }
@@ -98,7 +98,8 @@ impl Destination for Directories {
         }
         for (name, contents) in entries {
             let directory = self.directory_of(name);
-            match create(directory, name, contents) {
+            let mode = if name == CA_FILE { 0o644 } else { 0o600 };
+            match files::create_new(&directory.join(name), contents.expose().as_bytes(), mode) {
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
                 Err(error) => return Err(unwritable(directory, &error)),
@@ -106,35 +107,6 @@ impl Destination for Directories {
         }
         Ok(true)
     }
-}
-
-/// Creates a file atomically and durably. Fails with `AlreadyExists` instead of replacing one.
-fn create(directory: &Path, name: &str, contents: &Secret) -> io::Result<()> {
-    let path = directory.join(name);
-    let draft = directory.join(format!(".{name}.{:x}", random::number()));
-    let mode = if name == CA_FILE { 0o644 } else { 0o600 };
-    let write = || {
-        let mut file = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(mode)
-            .open(&draft)?;
-        // After `sudo`, the service that owns the directory must be able to read the file. Only
-        // root may do this, so a failure is normal.
-        let owner = directory.metadata()?;
-        let _ = fchown(&file, Some(owner.uid()), Some(owner.gid()));
-        file.write_all(contents.expose().as_bytes())?;
-        file.sync_all()?;
-        match fs::hard_link(&draft, &path) {
-            // The file system has no hard links, so only the lock protects the file.
-            Err(_) if path.symlink_metadata().is_err() => fs::rename(&draft, &path),
-            linked => linked,
-        }
-    };
-    let written = write();
-    let _ = fs::remove_file(&draft);
-    written?;
-    File::open(directory)?.sync_all()
 }
 
 fn unwritable(directory: &Path, error: &io::Error) -> anyhow::Error {

@@ -15,10 +15,10 @@ use serde_json::{Value, json};
 use url::Url;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::text;
+use vigilmon_runtime::volume;
 use vigilmon_runtime::{environment, files};
 
 use super::{Destination, Entries};
-use crate::volume;
 
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::Mode;
 use rustix::process::{geteuid, umask};
+use vigilmon_runtime::{files, volume};
 
 use super::postgres::DatabaseUrl;
-use crate::{keys, provision, volume};
+use crate::{keys, provision};
 
 /// The mark of our folders: which layout they have.
 const MARK: &str = "vigilmon.format";
@@ -46,12 +47,13 @@ impl Drop for DataDir {
 pub enum DataDirError {
     /// It cannot be made, read or written.
     #[error("cannot use the data directory {}: {}. Alternatively, choose another directory with \
-         --data", .folder.display(), volume::explain_unwritable_tree(.folder, .error))]
+         --data", .folder.display(), volume::explain_unwritable_tree(.folder, .r#source))]
     Unusable {
         /// The folder.
         folder: PathBuf,
-        /// The cause. As a `source`, it would be printed again after the fix.
-        error: io::Error,
+        /// The cause. The raw identifier keeps it out of the error chain, which would print it
+        /// again after the fix.
+        r#source: io::Error,
     },
     /// It holds something that is not ours.
     #[error("{} is not a Vigilmon data directory: it contains `{found}`; choose an empty or new \
@@ -93,12 +95,14 @@ pub enum DataDirError {
 impl DataDir {
     /// Takes the folder, makes it where it does not exist, and locks it.
     ///
+    /// If another user owns the directory, this sets the umask of the whole process to 077.
+    ///
     /// # Errors
     /// It is unusable, foreign, in use, or of another layout.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
-        let unusable = |error| DataDirError::Unusable {
+        let unusable = |source| DataDirError::Unusable {
             folder: path.to_owned(),
-            error,
+            source,
         };
         let make = DirBuilder::new().recursive(true).mode(0o700).create(path);
         make.map_err(unusable)?;
@@ -169,18 +173,18 @@ impl DataDir {
             fs::write(self.path.join(IN_DATABASE), format!("{database}\n"))?;
             File::open(&self.path)?.sync_all()
         };
-        write().map_err(|error| DataDirError::Unusable {
+        write().map_err(|source| DataDirError::Unusable {
             folder: self.path.clone(),
-            error,
+            source,
         })
     }
 
     /// Takes that note away.
     pub fn mark_embedded(&self) -> Result<(), DataDirError> {
         let removed = fs::remove_file(self.path.join(IN_DATABASE));
-        removed.map_err(|error| DataDirError::Unusable {
+        removed.map_err(|source| DataDirError::Unusable {
             folder: self.path.clone(),
-            error,
+            source,
         })
     }
 
@@ -212,8 +216,9 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
         let mut allowed = [LOST_AND_FOUND, LOCK, ".gitignore"]
             .into_iter()
             .chain(keys::FILES);
-        let is_token_file = provision::is_token_file(&name.to_string_lossy());
-        if !is_token_file && !allowed.any(|allowed| name == allowed) {
+        let text = name.to_string_lossy();
+        let is_from_init = provision::is_token_file(&text) || files::is_temporary(&text);
+        if !is_from_init && !allowed.any(|allowed| name == allowed) {
             return Err(DataDirError::Foreign {
                 folder: path.to_owned(),
                 found: name.to_string_lossy().into_owned(),
@@ -229,4 +234,28 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
         File::open(path)?.sync_all()
     };
     write().map_err(unusable)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::error::Error as _;
+
+    use super::*;
+
+    #[test]
+    fn a_temporary_file_of_an_interrupted_init_does_not_make_a_directory_foreign() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join(".ca.key.1f3a.tmp"), "").unwrap();
+        DataDir::open(directory.path()).unwrap();
+    }
+
+    #[test]
+    fn the_cause_is_available_as_a_field_and_is_not_repeated_in_the_error_chain() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let error = DataDir::open(file.path()).unwrap_err();
+        assert!(error.source().is_none());
+        assert!(
+            matches!(error, DataDirError::Unusable { source, .. } if source.raw_os_error().is_some())
+        );
+    }
 }

@@ -3,12 +3,15 @@
 //! The owner and mode of an existing directory are left alone, because a Kubernetes volume belongs
 //! to root and is writable only through its group.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
-use std::io::{Error, ErrorKind, Read, Result, Write};
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{Error, ErrorKind, Read, Result};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use vigilmon_runtime::{files, volume};
+
 const LOCK: &str = "agent.lock";
+const FILE_MODE: u32 = 0o600;
 /// Several times the result buffer, and 1.3 kB for each monitor of the largest assignment.
 pub(super) const FILE_MAX: u64 = 128 * 1024 * 1024;
 
@@ -23,7 +26,12 @@ impl Directory {
     /// Creates the directory if necessary, and locks it.
     pub(super) fn open(path: &Path) -> Result<Self> {
         DirBuilder::new().recursive(true).mode(0o700).create(path)?;
-        let lock = private().create(true).open(path.join(LOCK))?;
+        let lock = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .mode(FILE_MODE)
+            .open(path.join(LOCK))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
                 Error::new(ErrorKind::WouldBlock, "another agent uses this directory")
@@ -58,46 +66,26 @@ impl Directory {
     /// Replaces a file, or deletes it if there are no contents. A failed write leaves the old file.
     pub(super) fn replace(&self, name: &str, contents: Option<&[u8]>) -> Result<()> {
         let path = self.path.join(name);
-        let temporary = path.with_extension("tmp");
-        // A crash may have left one behind.
-        remove(&temporary)?;
-        match contents {
-            Some(contents) => write_new(&temporary, contents)
-                .and_then(|()| fs::rename(&temporary, &path))
-                .inspect_err(|_| drop(remove(&temporary)))?,
-            None => remove(&path)?,
-        }
-        // Some network file systems cannot sync a directory.
-        let _ = File::open(&self.path).and_then(|directory| directory.sync_all());
-        Ok(())
+        let Some(contents) = contents else {
+            return files::remove(&path);
+        };
+        check_size(contents.len() as u64)?;
+        files::replace(&path, contents, FILE_MODE)
     }
 }
 
 /// How to fix an error that [`Directory`] returned.
-pub(super) fn remedy(error: &Error) -> &'static str {
+pub(super) fn remedy(path: &Path, error: &Error) -> String {
     match error.kind() {
-        ErrorKind::WouldBlock => "give each agent its own --data directory",
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "free up disk space",
-        ErrorKind::ReadOnlyFilesystem => "mount a writable volume there, or change --data",
-        ErrorKind::PermissionDenied => {
-            "make the directory and its files writable for the agent's user, or change --data"
+        ErrorKind::WouldBlock => "give each agent its own --data directory".to_owned(),
+        ErrorKind::FileTooLarge => {
+            "add agents to the region, so that each has fewer monitors".to_owned()
         }
-        ErrorKind::FileTooLarge => "add agents to the region, so that each has fewer monitors",
-        _ => "set --data to a writable directory that only this agent uses",
+        _ => {
+            let fix = volume::explain_unwritable_tree(path, error);
+            format!("{fix}. Alternatively, choose another directory with --data")
+        }
     }
-}
-
-fn private() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.write(true).mode(0o600);
-    options
-}
-
-fn write_new(path: &Path, contents: &[u8]) -> Result<()> {
-    check_size(contents.len() as u64)?;
-    let mut file = private().create_new(true).open(path)?;
-    file.write_all(contents)?;
-    file.sync_all()
 }
 
 fn check_size(bytes: u64) -> Result<()> {
@@ -106,11 +94,4 @@ fn check_size(bytes: u64) -> Result<()> {
         return Err(Error::new(ErrorKind::FileTooLarge, message));
     }
     Ok(())
-}
-
-fn remove(path: &Path) -> Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
 }

@@ -130,7 +130,7 @@ fn new_directories_and_files_are_private_and_a_leftover_write_is_replaced() {
     let parent = tempfile::tempdir().unwrap();
     let path = parent.path().join("new/data");
     let directory = Directory::open(&path).unwrap();
-    fs::write(path.join("results.tmp"), "interrupted").unwrap();
+    fs::write(path.join(".results.tmp"), "interrupted").unwrap();
     directory.replace(RESULTS, Some(b"new")).unwrap();
     assert_eq!((mode(&path), mode(&path.join(RESULTS))), (0o700, 0o600));
     assert_eq!(directory.read(RESULTS).unwrap().unwrap(), b"new");
@@ -146,7 +146,7 @@ fn an_existing_directory_keeps_its_mode_and_admits_one_agent_at_a_time() {
     let first = Directory::open(path.path()).unwrap();
     assert_eq!(mode(path.path()), 0o770);
     let error = Directory::open(path.path()).unwrap_err();
-    assert!(directory::remedy(&error).contains("its own --data"));
+    assert!(directory::remedy(path.path(), &error).contains("its own --data"));
     drop(first);
     Directory::open(path.path()).unwrap();
 }
@@ -162,5 +162,5 @@ fn oversized_and_special_files_are_not_read() {
     assert_eq!(error(RESULTS), "the file is larger than 128 MiB");
     assert_eq!(error(ASSIGNMENT), "not a regular file");
     assert!(directory.replace(ASSIGNMENT, Some(b"new")).is_err());
-    assert!(!path.path().join("assignment.tmp").exists());
+    assert!(!path.path().join(".assignment.tmp").exists());
 }

@@ -126,7 +126,7 @@ impl Worker {
             }
             Err(error) => {
                 if self.failing.is_empty() {
-                    let hint = directory::remedy(error);
+                    let hint = directory::remedy(&self.path, error);
                     warn!(%directory, %error, hint, "cannot use local storage, continuing without it");
                 }
                 self.failing.insert(name);

@@ -234,8 +234,8 @@ fn an_unusable_directory_causes_one_warning_and_does_not_stop_checks() {
     wait_for_log(&first, "local storage loaded");
     let agents = [
         (shared.start(), "its own --data directory"),
-        (file.start(), "set --data to a writable directory"),
-        (full.start(), "free up disk space"),
+        (file.start(), "is not a directory"),
+        (full.start(), "free up space"),
     ];
     target.wait_for_hits(&regions, 2, SOON);
     for (mut agent, fix) in agents {

@@ -62,7 +62,7 @@ fn a_folder_that_cannot_be_made_names_itself_and_the_remedy() {
     fs::write(&file, "x").unwrap();
     let text = DataDir::open(&file.join("data")).unwrap_err().to_string();
     assert!(
-        text.contains("file/data") && text.contains("chown"),
+        text.contains("file/data") && text.contains("file is not a directory"),
         "{text}"
     );
 }

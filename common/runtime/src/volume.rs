@@ -12,25 +12,31 @@ use rustix::process::{getegid, geteuid, getgroups};
 use vigilmon_common::shell::shell_word;
 
 /// Checks that this process can create files in a directory.
-pub(crate) fn check_writable(directory: &Path) -> io::Result<()> {
+///
+/// # Errors
+/// It cannot, or the directory does not exist.
+pub fn check_writable(directory: &Path) -> io::Result<()> {
     let access = Access::WRITE_OK | Access::EXEC_OK;
     Ok(rustix::fs::access(directory, access)?)
 }
 
 /// Whether `gid` is the primary or a supplementary group of this process.
-pub(crate) fn is_own_group(gid: u32) -> bool {
+#[must_use]
+pub fn is_own_group(gid: u32) -> bool {
     let mut groups = getgroups().unwrap_or_default();
     groups.push(getegid());
     groups.iter().any(|group| group.as_raw() == gid)
 }
 
 /// The cause of a failure to create a directory or a new file in it, and the fix.
-pub(crate) fn explain_unwritable(directory: &Path, error: &io::Error) -> String {
+#[must_use]
+pub fn explain_unwritable(directory: &Path, error: &io::Error) -> String {
     explain(directory, error, "")
 }
 
 /// Like [`explain_unwritable`], for a directory whose existing files must be writable too.
-pub(crate) fn explain_unwritable_tree(directory: &Path, error: &io::Error) -> String {
+#[must_use]
+pub fn explain_unwritable_tree(directory: &Path, error: &io::Error) -> String {
     explain(directory, error, " -R")
 }
 
@@ -39,6 +45,12 @@ fn explain(directory: &Path, error: &io::Error, flag: &str) -> String {
     let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
     let shown = shell_word(&directory.to_string_lossy());
     let existing = nearest_existing(directory);
+    if !existing.is_dir() {
+        return format!(
+            "{} is not a directory; specify a directory, or remove the file",
+            existing.display()
+        );
+    }
     // A read-only bind mount with the wrong owner reports EACCES, but chown cannot fix it.
     let is_read_only = rustix::fs::statvfs(existing)
         .is_ok_and(|stats| stats.f_flag.contains(StatVfsMountFlags::RDONLY));
@@ -75,7 +87,8 @@ fn explain(directory: &Path, error: &io::Error, flag: &str) -> String {
 }
 
 /// The cause of a failure to read a file or directory, with the fix if permission was denied.
-pub(crate) fn explain_unreadable(path: &Path, error: &io::Error) -> String {
+#[must_use]
+pub fn explain_unreadable(path: &Path, error: &io::Error) -> String {
     if error.kind() != ErrorKind::PermissionDenied {
         return error.to_string();
     }
@@ -93,7 +106,7 @@ pub(crate) fn explain_unreadable(path: &Path, error: &io::Error) -> String {
 }
 
 /// Explains that a parent directory cannot be entered. It may be someone's home directory, so the
-/// fix is not a command that would give it away.
+/// fix is not a command that would change its owner.
 fn explain_blocked(path: &Path) -> Option<String> {
     let parent = nearest_existing(path);
     let is_blocked = parent != path && rustix::fs::access(parent, Access::EXEC_OK).is_err();
@@ -142,6 +155,20 @@ mod tests {
         ] {
             let text = explain_unwritable(path, &kind.into());
             assert!(text.contains(&uid) && text.contains(fix), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_file_in_place_of_a_directory_is_not_reported_as_a_permission_problem() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let expected = format!("{} is not a directory", file.path().display());
+        for path in [file.path(), &file.path().join("below")] {
+            let error = std::fs::create_dir_all(path).unwrap_err();
+            let text = explain_unwritable(path, &error);
+            assert!(
+                text.starts_with(&expected) && !text.contains("chown"),
+                "{text}"
+            );
         }
     }
 }
