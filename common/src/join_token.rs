@@ -12,16 +12,20 @@ use crate::proxy::authority;
 use crate::redact::Secret;
 
 mod address;
+mod credential;
 mod defaults;
 mod envelope;
 
 pub use address::{InvalidAddress, is_local_only, parse_address, parse_addresses};
+pub use credential::{Credential, InvalidCredential};
 pub use defaults::Reachability;
 
 /// The prefix of every join token.
 pub const PREFIX: &str = "vtj_";
 /// The prefix of the agent token inside a join token.
 pub const AGENT_PREFIX: &str = "vta_";
+/// The prefix of API tokens, which agents cannot use.
+pub const API_PREFIX: &str = "vtk_";
 /// The TLS server name for which every coordinator presents a certificate from its own CA,
 /// whatever its address and whichever other certificate it is configured with.
 pub const SERVER_NAME: &str = "localhost";

@@ -7,12 +7,12 @@ use std::fmt;
 
 use url::Url;
 
-use crate::join_token::{AGENT_PREFIX, JoinToken};
-
 mod echo;
+mod tokens;
 mod unescape;
 
 pub use echo::SentSecrets;
+pub use tokens::{contains_token, mask_tokens, reject_token};
 
 /// A text that is never printed: passwords, tokens, header values that are credentials.
 #[derive(Clone, Default, Eq, Hash, PartialEq)]
@@ -88,20 +88,13 @@ pub fn url(url: &Url) -> String {
     shown
 }
 
-/// Whether a text looks like an API token, an agent token or a join token, which no error may repeat.
-#[must_use]
-pub fn is_token(text: &str) -> bool {
-    let text = text.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
-    text.starts_with("vtk_") || text.starts_with(AGENT_PREFIX) || JoinToken::resembles(text)
-}
-
 /// A text that should have been a URL, as an error may show it: cut, without what could be
 /// credentials.
 #[must_use]
 pub fn url_like(text: &str) -> String {
     /// Longest text that an error repeats.
     const SHOWN_MAX: usize = 100;
-    if is_token(text) {
+    if contains_token(text) {
         return "…".to_owned();
     }
     let (head, query) = match text.split_once(['?', '#']) {
@@ -179,9 +172,7 @@ mod tests {
 
     #[test]
     fn a_token_given_in_place_of_a_url_is_not_repeated() {
-        for token in ["vtk_0123", " \"vta_0123\"", "vtj_AQID"] {
-            assert_eq!(url_like(token), "…");
-        }
+        assert_eq!(url_like(&format!(" \"vta_{}\"", "0".repeat(64))), "…");
     }
 
     #[test]

@@ -28,7 +28,11 @@ pub fn main() -> ExitCode {
         Some(Instead::Init(args)) => {
             return match args.check() {
                 Ok(checked) => exit_code(init(&checked)),
-                Err(problems) => misused(&settings::complaint("vigilmon-coordinator", &problems)),
+                Err(problems) => misused(&settings::complaint_with_outcome(
+                    "vigilmon-coordinator",
+                    &problems,
+                    "nothing was created",
+                )),
             };
         }
         Some(Instead::Restore(args)) => {

@@ -13,7 +13,7 @@ use url::Url;
 use vigilmon_common::join_token;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::Secret;
+use vigilmon_common::redact::{Secret, reject_token};
 use vigilmon_runtime::settings::Given;
 
 use crate::options::parse;
@@ -117,6 +117,11 @@ impl InitArgs {
                 format!("`{name}` is not a valid Secret name"),
                 "use lowercase letters, digits, hyphens and dots, such as vigilmon-keys",
             );
+        }
+        for (flag, path) in [("--out", &self.out), ("--keys", &self.keys)] {
+            if let Some(path) = path {
+                reject_token(flag, &path.to_string_lossy(), &mut problems);
+            }
         }
         problems.or(Init {
             args: self,

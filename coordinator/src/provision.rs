@@ -6,10 +6,10 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use vigilmon_common::join_token::{self, JoinToken};
+use vigilmon_common::join_token::{self, Credential, InvalidCredential, JoinToken};
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::{Problem, Problems};
-use vigilmon_common::text;
+use vigilmon_common::{redact, text};
 use vigilmon_runtime::{files, volume};
 
 use crate::tls::{CA_FILE, contains_ca};
@@ -64,31 +64,35 @@ impl TokenFile {
             digest: token::digest(secret),
             kind,
         };
-        let plain = |prefix: &str, expected: &str, kind| {
-            let secret = text::value(contents).unwrap_or_default();
-            let digits = secret.strip_prefix(prefix).unwrap_or_default();
-            if digits.len() == SECRET_DIGITS && digits.bytes().all(|b| b.is_ascii_hexdigit()) {
-                return Ok(valid(secret, kind));
-            }
+        let missing = |expected: &str, prefix: &str| {
             let format = format!("{prefix} and {SECRET_DIGITS} hexadecimal digits");
-            Err(problem(
-                format!("does not contain {expected} ({format})"),
-                RECREATE,
-            ))
+            problem(format!("does not contain {expected} ({format})"), RECREATE)
         };
         if name == ADMIN_FILE {
-            return plain(API_PREFIX, "an API token", TokenKind::Admin);
+            let secret = text::value(contents).unwrap_or_default();
+            return match is_complete(secret, API_PREFIX) {
+                true => Ok(valid(secret, TokenKind::Admin)),
+                false => Err(missing("an API token", API_PREFIX)),
+            };
         }
         let stem = name.strip_suffix(SUFFIX).unwrap_or(name);
         let region = Region::parse(stem).map_err(|error| {
             let remedy = format!("rename the file to REGION.token ({error}), or remove it");
             problem(format!("`{stem}` is not a valid region name"), &remedy)
         })?;
-        if !JoinToken::resembles(contents) {
-            let expected = "a join token or an agent token";
-            return plain(AGENT_PREFIX, expected, TokenKind::Agent(region));
-        }
-        let join = JoinToken::parse(contents).map_err(|e| problem(e.to_string(), RECREATE))?;
+        let join = match Credential::parse(contents) {
+            Ok(Credential::Join(join)) => *join,
+            Ok(Credential::Agent(secret)) if is_complete(secret.expose(), AGENT_PREFIX) => {
+                return Ok(valid(secret.expose(), TokenKind::Agent(region)));
+            }
+            Ok(Credential::Agent(_)) | Err(InvalidCredential::Unrecognized) => {
+                let expected = format!("a join token ({}…) or an agent token", join_token::PREFIX);
+                return Err(missing(&expected, AGENT_PREFIX));
+            }
+            Err(InvalidCredential::Join(error)) => {
+                return Err(problem(error.to_string(), RECREATE));
+            }
+        };
         if *join.region() != region {
             let message = format!("contains a join token for region {}", join.region());
             let remedy = format!("rename it to {}", file_name(join.region()));
@@ -103,6 +107,12 @@ impl TokenFile {
             TokenKind::Admin | TokenKind::Agent(_) => None,
         }
     }
+}
+
+/// A file defines its token, so a truncated or invented one would become a weak credential.
+fn is_complete(secret: &str, prefix: &str) -> bool {
+    let digits = secret.strip_prefix(prefix).unwrap_or_default();
+    digits.len() == SECRET_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The name of a region's token file.
@@ -205,8 +215,7 @@ pub(crate) fn read(directory: &Path, keys: &Path) -> (Vec<TokenFile>, Problems) 
 
 fn unreadable(directory: &Path, error: &io::Error) -> Problem {
     let shown = directory.to_string_lossy();
-    let prefixes = [API_PREFIX, AGENT_PREFIX, join_token::PREFIX];
-    let message = if prefixes.iter().any(|prefix| shown.starts_with(prefix)) {
+    let message = if redact::contains_token(&shown) {
         "is a token, not a directory".to_owned()
     } else {
         let cause = volume::explain_unreadable(directory, error);

@@ -11,7 +11,7 @@ use crate::secret::SecretKey;
 use crate::store::PingKeyRecord;
 
 /// Before every token of the API.
-pub const API_PREFIX: &str = "vtk_";
+pub const API_PREFIX: &str = vigilmon_common::join_token::API_PREFIX;
 /// Before every token of agents.
 pub const AGENT_PREFIX: &str = vigilmon_common::join_token::AGENT_PREFIX;
 

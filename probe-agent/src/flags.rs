@@ -17,8 +17,6 @@ use crate::options::Options;
 mod check;
 mod token;
 
-pub use token::contains_token;
-
 /// Run checks from one region and send the results to a Vigilmon coordinator.
 #[derive(Clone, Debug, Default, Parser)]
 #[command(
@@ -163,7 +161,7 @@ impl Flags {
     /// Something is missing, malformed or cannot be read.
     pub fn check(&self, around: &Surroundings) -> Result<Plan, Problems> {
         let file = self.config.as_deref().map(Settings::read);
-        check::check(self, around, file.unwrap_or_default()).map_err(|all| token::mask(&all))
+        check::check(self, around, file.unwrap_or_default())
     }
 }
 

@@ -7,8 +7,9 @@ use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
-use vigilmon_agent::flags::{Flags, Plan, Surroundings, contains_token};
+use vigilmon_agent::flags::{Flags, Plan, Surroundings};
 use vigilmon_agent::{Agent, Control, Options, http};
+use vigilmon_common::redact::contains_token;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
@@ -17,7 +18,6 @@ use vigilmon_runtime::terminal::{complain, misused};
 use vigilmon_runtime::{environment, proxy, service, settings};
 
 fn main() -> ExitCode {
-    // Checked first, because the argument parser's errors quote the argument.
     let mut arguments = std::env::args_os().skip(1);
     if arguments.any(|argument| contains_token(&argument.to_string_lossy())) {
         return misused(

@@ -8,6 +8,8 @@ use std::ffi::{OsStr, OsString};
 use clap::{Arg, ArgMatches, Command, CommandFactory, Parser};
 use vigilmon_common::text::{self, InvalidValue};
 
+use crate::terminal;
+
 /// The exception: an empty list of reference targets overrides the list in an agent's config file,
 /// as it did in earlier releases.
 const KEPT_IF_EMPTY: &str = "VIGILMON_REFERENCES";
@@ -27,8 +29,13 @@ pub fn var(name: &str) -> Option<String> {
 /// Like [`Parser::parse`], but ignores empty variables.
 #[must_use]
 pub fn parse<T: Parser>() -> T {
-    let matches = matches::<T>().unwrap_or_else(|error| error.exit());
-    T::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut T::command()).exit())
+    let matches = matches::<T>().unwrap_or_else(|error| exit(&error));
+    T::from_arg_matches(&matches).unwrap_or_else(|error| exit(&error.format(&mut T::command())))
+}
+
+fn exit(error: &clap::Error) -> ! {
+    terminal::print_usage_error(error);
+    std::process::exit(error.exit_code())
 }
 
 /// Matches the arguments of the process, and ignores empty variables.

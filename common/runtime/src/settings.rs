@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use toml::de::{DeTable, DeValue};
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::{scalar, text};
+use vigilmon_common::{redact, scalar, text};
 
 use crate::files;
 
@@ -54,12 +54,21 @@ pub fn all_over(flag: &str, given: &[String], file: Vec<Given<String>>) -> Vec<G
 /// What a daemon prints before it ends, since its settings are wrong.
 #[must_use]
 pub fn complaint(program: &str, problems: &Problems) -> String {
+    complaint_with_outcome(program, problems, "not starting")
+}
+
+/// Like [`complaint`], for a command that does not start a daemon. Tokens are masked.
+#[must_use]
+pub fn complaint_with_outcome(program: &str, problems: &Problems, outcome: &str) -> String {
     let mut text = format!("{program}: invalid configuration\n");
     for problem in problems.as_slice() {
-        text.push_str(&format!("  {problem}\n"));
+        text.push_str(&format!(
+            "  {}\n",
+            redact::mask_tokens(&problem.to_string())
+        ));
     }
     let count = counted(problems.as_slice().len(), "problem");
-    text + &format!("found {count}; not starting\n")
+    text + &format!("found {count}; {outcome}\n")
 }
 
 /// What a file says, taken apart; without a file it says nothing.

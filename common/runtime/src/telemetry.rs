@@ -1,8 +1,9 @@
 //! Logs: structured, to stderr, as text or JSON.
 
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 
 use tracing_subscriber::{EnvFilter, reload};
+use vigilmon_common::redact::mask_tokens;
 
 /// Libraries that tell much at `info`, and one that at `debug` quotes the URL of a malformed request,
 /// which may be that of a ping; a filter that names them is heard.
@@ -71,7 +72,7 @@ pub fn check(filter: &str) -> Result<(), InvalidLogging> {
 pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parse(filter)?)
-        .with_writer(io::stderr)
+        .with_writer(|| MaskedStderr)
         .with_ansi(io::stderr().is_terminal());
     // An error says that a subscriber is set already.
     let (set, change): (_, Change) = match format {
@@ -96,6 +97,21 @@ pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     Ok(Logs {
         change: set.is_ok().then_some(change),
     })
+}
+
+/// Masks tokens that were entered in the wrong setting. Each write is one whole log event.
+struct MaskedStderr;
+
+impl Write for MaskedStderr {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        let masked = mask_tokens(&String::from_utf8_lossy(event));
+        io::stderr().write_all(masked.as_bytes())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
 }
 
 fn parse(filter: &str) -> Result<EnvFilter, InvalidLogging> {

@@ -1,12 +1,12 @@
 //! The text form of a join token: the prefix, followed by these bytes in unpadded URL-safe Base64.
 //!
-//! | Bytes | Contents                             |
-//! |-------|--------------------------------------|
-//! | 1     | version                              |
-//! | 2     | payload length, big-endian           |
-//! | 3     | SHA-256 of the 3 bytes above, cut    |
-//! | any   | payload                              |
-//! | 8     | SHA-256 of all bytes above, cut      |
+//! | Bytes | Contents                                |
+//! |-------|-----------------------------------------|
+//! | 1     | version                                 |
+//! | 2     | payload length, big-endian              |
+//! | 3     | SHA-256 of the 3 bytes above, truncated |
+//! | any   | payload                                 |
+//! | 8     | SHA-256 of all bytes above, truncated   |
 //!
 //! The header has its own checksum, so that an altered version or length is not reported as a newer
 //! or truncated token. Later versions must keep the header. The checksums detect accidents only.

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory, FromArgMatches, Parser};
 use vigilmon_common::text::Lookalike;
-use vigilmon_runtime::environment;
+use vigilmon_runtime::{environment, terminal};
 
 use crate::failure::exit;
 
@@ -119,7 +119,7 @@ pub fn main() -> ExitCode {
     let (arguments, warnings) = parsed.unwrap_or_else(|error| {
         let error = refused(error);
         if error.use_stderr() {
-            let _ = error.print();
+            terminal::print_usage_error(&error);
             hint_lookalike("");
             std::process::exit(error.exit_code());
         }

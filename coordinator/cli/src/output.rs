@@ -7,6 +7,7 @@ use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table};
 use serde_json::Value;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::mask_tokens;
 
 use crate::failure::{Failure, exit};
 use crate::format;
@@ -143,9 +144,9 @@ fn hint(text: &str) {
     }
 }
 
-/// Prints to stderr: as [`sentence`], behind a head.
+/// Prints to stderr: as [`sentence`], behind a head. Tokens are masked.
 fn complain(head: &str, text: &str) {
-    for line in readable(head, text, terminal_width(std::io::stderr())) {
+    for line in readable(head, &mask_tokens(text), terminal_width(std::io::stderr())) {
         eprintln!("{line}");
     }
 }

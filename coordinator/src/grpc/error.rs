@@ -38,7 +38,7 @@ pub(super) fn status(error: CommandError) -> Status {
     let message = cut(&error.to_string(), MESSAGE_MAX);
     match error {
         CommandError::Invalid(problems) => invalid(&problems),
-        CommandError::NotFound { object, reference } if redact::is_token(&reference) => {
+        CommandError::NotFound { object, reference } if redact::contains_token(&reference) => {
             let message = format!(
                 "expected the ID or name of the {}, but got a token; use the `list` command to \
                  find the ID",

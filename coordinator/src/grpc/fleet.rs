@@ -11,7 +11,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::fleet_service_server::FleetService;
 
 use super::auth::Caller;
-use super::{Api, error, token};
+use super::{Api, error};
 use crate::engine::{AgentState, AgentView, Directory, Object};
 use crate::store::AgentTokenRecord;
 
@@ -141,8 +141,7 @@ impl FleetService for Api {
         let request = request.into_inner();
         let valid = TokenRequest::validate(self, &request).await?;
         let (region, agent_name) = (valid.region.clone(), valid.agent_name.clone());
-        let ttl = request.ttl.as_ref().map(token::ttl).transpose()?;
-        let label = token::label(&request.label)?;
+        let (label, ttl) = (valid.label.clone(), valid.ttl);
         let made = self
             .engine
             .create_agent_token_for(caller.actor(), region, agent_name, label, ttl)

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use tonic::{Request, Response, Status, async_trait};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::reject_token;
 use vigilmon_proto::convert::{span, timestamp};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::token_service_server::TokenService;
@@ -27,11 +29,13 @@ impl TokenService for Api {
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
         let caller = Caller::admin(&request)?;
         let request = request.into_inner();
+        let mut problems = Problems::none();
         let token = NewApiToken {
             role: role(request.role())?,
-            label: label(&request.label)?,
-            ttl: request.ttl.as_ref().map(ttl).transpose()?,
+            label: label(&request.label, &mut problems),
+            ttl: ttl(request.ttl.as_ref(), &mut problems),
         };
+        let token = problems.or(token).map_err(|all| error::invalid(&all))?;
         let made = self.engine.create_api_token(caller.actor(), token).await;
         let (record, secret) = made.map_err(error::status)?;
         Ok(Response::new(v1::CreateTokenResponse {
@@ -65,25 +69,26 @@ impl TokenService for Api {
 }
 
 /// A label as tokens of both kinds may have it.
-pub(super) fn label(text: &str) -> Result<String, Status> {
+pub(super) fn label(text: &str, problems: &mut Problems) -> String {
     let label = text.trim();
-    if label.chars().count() > LABEL_MAX || label.chars().any(char::is_control) {
+    let is_invalid = label.chars().count() > LABEL_MAX || label.chars().any(char::is_control);
+    if !reject_token("label", label, problems) && is_invalid {
         let remedy = format!("use at most {LABEL_MAX} characters on one line");
-        return Err(error::invalid_field(
-            "label",
-            "is not a valid label",
-            &remedy,
-        ));
+        problems.add("label", "is not a valid label", remedy);
     }
-    Ok(label.to_owned())
+    label.to_owned()
 }
 
-/// A life as tokens of both kinds may have it.
-pub(super) fn ttl(wire: &prost_types::Duration) -> Result<Duration, Status> {
-    let bounds = "use 1s to 10 years, or omit it";
-    span(wire)
-        .filter(|ttl| (TTL_MIN..=TTL_MAX).contains(ttl))
-        .ok_or_else(|| error::invalid_field("ttl", "is out of range", bounds))
+/// Validates the optional lifetime of an API or agent token.
+pub(super) fn ttl(
+    wire: Option<&prost_types::Duration>,
+    problems: &mut Problems,
+) -> Option<Duration> {
+    let ttl = span(wire?).filter(|ttl| (TTL_MIN..=TTL_MAX).contains(ttl));
+    if ttl.is_none() {
+        problems.add("ttl", "is out of range", "use 1s to 10 years, or omit it");
+    }
+    ttl
 }
 
 fn role(wire: v1::Role) -> Result<Role, Status> {

@@ -7,6 +7,7 @@ use vigilmon_common::decide::Constants;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::redact::Secret;
+use vigilmon_common::redact::reject_token;
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url};
 use vigilmon_runtime::files;
@@ -29,6 +30,14 @@ const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Validates the settings and the token files that they refer to.
 pub(super) fn check(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Logging), Problems> {
     let ((options, logging), mut problems) = settings(daemon, file);
+    for (flag, path) in [
+        ("--data", Some(&options.data)),
+        ("--keys", options.keys.as_ref()),
+    ] {
+        if let Some(path) = path {
+            reject_token(flag, &path.to_string_lossy(), &mut problems);
+        }
+    }
     if let Some(directory) = &options.provision {
         let keys = options.keys.as_ref().unwrap_or(&options.data);
         let (_, invalid) = provision::read(directory, keys);

@@ -5,16 +5,16 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::join_token::JoinToken;
+use vigilmon_common::join_token::{Credential, JoinToken};
 use vigilmon_common::name::{InvalidName, Name, Region};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::reject_token;
 use vigilmon_common::schedule::Limits;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy, tls};
 
-use super::token::{self, Token};
-use super::{Flags, Plan, Surroundings};
+use super::{Flags, Plan, Surroundings, token};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
@@ -32,7 +32,7 @@ pub(super) fn check(
     let mut problems = Problems::none();
     let (token_file, variable) = (flags.token_file.as_ref(), around.token.as_deref());
     let token = token::read(token_file, variable, file.path("token_file"), &mut problems);
-    let join = token.as_ref().and_then(Token::as_join);
+    let join = token.as_ref().and_then(Credential::as_join);
     let coordinators = file.texts("coordinator");
     let coordinators = all_over("--coordinator", &flags.coordinator, coordinators);
     let coordinators = check_coordinators(&coordinators, token.as_ref(), &mut problems);
@@ -65,7 +65,10 @@ pub(super) fn check(
     let format = file.text_under("--log-format", &flags.log_format, "log.format");
     let log_format = check_format(format, &mut problems);
     let data = file.path_under("--data", &flags.data, "data_dir");
-    let data = data.map(|given| given.value);
+    let data = data.map(|Given { value, place }| {
+        reject_token(&place, &value.to_string_lossy(), &mut problems);
+        value
+    });
     problems.extend(file.finish());
     let (Some(coordinators), Some(region), Some(name), Some(token)) =
         (coordinators, region, name, token)
@@ -102,11 +105,11 @@ pub(super) fn check(
 /// Without a usable token, it is unknown whether the coordinator and the region must be set.
 fn check_coordinators(
     given: &[Given<String>],
-    token: Option<&Token>,
+    token: Option<&Credential>,
     problems: &mut Problems,
 ) -> Option<Coordinators> {
     if given.is_empty()
-        && let Token::Join(join) = token?
+        && let Credential::Join(join) = token?
     {
         let parsed = Coordinators::parse(join.addresses());
         return Some(parsed.expect("a join token contains only valid coordinator URLs"));
@@ -134,12 +137,12 @@ fn check_coordinators(
 
 fn check_region(
     given: Option<Given<String>>,
-    token: Option<&Token>,
+    token: Option<&Credential>,
     problems: &mut Problems,
 ) -> Option<Region> {
-    let bound = token.and_then(Token::as_join).map(JoinToken::region);
+    let bound = token.and_then(Credential::as_join).map(JoinToken::region);
     let Some(Given { value, place }) = given else {
-        if matches!(token, Some(Token::Agent(_))) {
+        if matches!(token, Some(Credential::Agent(_))) {
             let remedy = "specify the region of the agent token, such as --region eu-west, or use \
                 a join token";
             problems.add("--region", "a region is required", remedy);
@@ -183,6 +186,9 @@ fn check_name(
         return None;
     };
     let name = value.trim();
+    if reject_token(&place, name, problems) {
+        return None;
+    }
     let refused = |error: InvalidName| {
         problems.add(
             place.as_str(),

@@ -352,3 +352,35 @@ fn replicas_without_a_persistent_directory_share_tokens_and_add_none() {
         ["eu.token", "us.token"]
     );
 }
+
+#[test]
+fn a_token_in_the_wrong_place_is_rejected_without_being_shown() {
+    let directory = TempDir::new().unwrap();
+    init(directory.path(), "eu");
+    let files = contents(directory.path());
+    for token in [files["eu.token"].trim(), files["admin.token"].trim()] {
+        for (program, arguments) in [
+            ("vigilmon-coordinator", "TOKEN"),
+            ("vigilmon-coordinator", "--check-config|--provision| TOKEN"),
+            ("vigilmon-coordinator", "--check-config|--data|TOKEN"),
+            ("vigilmon-coordinator", "init|--out|.|--regions|TOKEN"),
+            ("vigilmon-coordinator", "init|--out|TOKEN"),
+            ("vigilmon-coordinator", "init|--kubernetes-secret|TOKEN"),
+            ("vigilmon", "up|TOKEN"),
+            ("vigilmon", "--context|TOKEN|monitor|list"),
+            ("vigilmon-agent", "--check-config|TOKEN"),
+        ] {
+            let plan = Plan::new(programs::vigilmon(program))
+                .args(arguments.replace("TOKEN", token).split('|'));
+            let output = plan.folder(directory.path()).command().output().unwrap();
+            let shown = text(&[output.stdout, output.stderr].concat());
+            assert!(!output.status.success(), "{arguments}: {shown}");
+            assert_no_secret(&shown);
+            assert_eq!(
+                shown.contains("nothing was created"),
+                arguments.starts_with("init"),
+                "{shown}"
+            );
+        }
+    }
+}

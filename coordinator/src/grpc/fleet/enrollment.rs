@@ -4,15 +4,17 @@
 //! neither a token nor a region behind.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use tonic::Status;
 use url::Url;
 use vigilmon_common::join_token::{self, JoinToken, Reachability};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::reject_token;
 use vigilmon_proto::v1;
 
-use crate::grpc::{Api, error};
+use crate::grpc::{Api, error, token};
 use crate::tls::CA_FILE;
 
 /// What agents need to know about this coordinator's gRPC server.
@@ -28,6 +30,8 @@ pub struct Enrollment {
 pub(super) struct TokenRequest {
     pub(super) region: Region,
     pub(super) agent_name: Option<Name>,
+    pub(super) label: String,
+    pub(super) ttl: Option<Duration>,
     /// Set if a join token was requested.
     join: Option<Join>,
 }
@@ -47,10 +51,12 @@ impl TokenRequest {
         let region = Region::parse(&request.region)
             .map_err(|e| problems.add("region", "is not a valid region name", e.to_string()));
         let agent_name = Some(&request.agent_name)
-            .filter(|name| !name.is_empty())
+            .filter(|name| !name.is_empty() && !reject_token("agent_name", name, &mut problems))
             .map(|name| Name::parse(name))
             .transpose()
             .map_err(|e| problems.add("agent_name", "is not a valid agent name", e.to_string()));
+        let label = token::label(&request.label, &mut problems);
+        let ttl = token::ttl(request.ttl.as_ref(), &mut problems);
         let join = if request.join {
             Join::prepare(api, request, &mut problems).await?
         } else {
@@ -65,6 +71,8 @@ impl TokenRequest {
         let valid = Self {
             region,
             agent_name,
+            label,
+            ttl,
             join,
         };
         // Packing can fail only because of the other parts, so any secret reveals the failure.

@@ -186,3 +186,26 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
     drop(fleet);
     scene.stop().await;
 }
+
+#[tokio::test]
+async fn all_problems_of_an_agent_token_request_are_listed_without_misplaced_tokens() {
+    let scene = Scene::start().await;
+    let digits = "0".repeat(32);
+    let request = v1::CreateAgentTokenRequest {
+        region: format!("vta_{digits}"),
+        agent_name: format!("vta_{digits}"),
+        label: format!("replaces vtk_{digits}"),
+        ttl: Some(prost_types::Duration::default()),
+        ..Default::default()
+    };
+    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let status = fleet.create_agent_token(request).await.unwrap_err();
+    let details = tonic_types::StatusExt::get_details_bad_request(&status).unwrap();
+    let fields: Vec<_> = details
+        .field_violations
+        .iter()
+        .map(|it| &it.field)
+        .collect();
+    assert_eq!(fields, ["region", "agent_name", "label", "ttl"]);
+    assert!(!format!("{status} {details:?}").contains(&digits));
+}

@@ -72,7 +72,10 @@ fn the_sample_config_file_works_unchanged_with_a_wrapped_join_token() {
 #[test]
 fn a_missing_or_damaged_token_is_the_only_problem_and_is_not_shown() {
     let missing = only_problem(&[], &Surroundings::default());
-    assert_eq!(missing.message, "a join token is required");
+    assert_eq!(
+        missing.message,
+        "a join token or an agent token is required"
+    );
     let text = sample(None);
     for (damaged, cause) in [
         (text[..text.len() - 1].to_owned(), "truncated"),
@@ -103,10 +106,21 @@ fn a_region_or_name_that_the_token_does_not_permit_is_a_configuration_error() {
 #[test]
 fn a_token_in_the_wrong_setting_is_not_shown() {
     let text = sample(None);
-    for flag in ["token-file", "coordinator", "region", "ca-file", "config"] {
+    for flag in [
+        "token-file",
+        "coordinator",
+        "region",
+        "ca-file",
+        "config",
+        "data",
+        "name",
+    ] {
         let problem = only_problem(&[&format!("--{flag}={text}")], &token(&text));
-        assert!(!problem.to_string().contains(&text[4..24]), "{problem}");
+        let shown = vigilmon_runtime::settings::complaint("", &problem.into());
+        assert!(!shown.contains(&text[4..24]), "{shown}");
     }
+    let name = only_problem(&[&format!("--name=vta_{}", "0".repeat(32))], &token(&text));
+    assert_eq!(name.message, "must not contain a token");
 }
 
 #[tokio::test]
