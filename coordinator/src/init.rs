@@ -16,7 +16,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::{Secret, reject_token};
 use vigilmon_runtime::settings::Given;
 
-use crate::options::parse;
+use crate::options::{default_grpc_port, parse};
 use crate::provision::{self, ADMIN_FILE};
 
 mod directory;
@@ -27,8 +27,6 @@ use directory::Directories;
 use kubernetes::KubernetesSecret;
 use plan::Plan;
 
-/// The port of an `--address` that has none: the default gRPC port.
-const DEFAULT_PORT: u16 = 8441;
 /// Each conflict means that another writer succeeded, so this limits the concurrent runs.
 const ATTEMPTS_MAX: usize = 20;
 
@@ -44,7 +42,7 @@ pub struct InitArgs {
     regions: Vec<String>,
     /// gRPC address at which agents reach the coordinator, such as monitor.example.org:8441;
     /// repeat it for several coordinators
-    #[arg(long = "address", value_name = "URL")]
+    #[arg(long = "address", value_name = "ADDRESS")]
     addresses: Vec<String>,
     /// Directory to write to, created if it does not exist
     #[arg(long, value_name = "DIR")]
@@ -107,7 +105,8 @@ impl InitArgs {
                  monitor.example.org:8441",
             );
         }
-        let addresses = join_token::parse_addresses(&self.addresses, DEFAULT_PORT, "--address");
+        let addresses =
+            join_token::parse_addresses(&self.addresses, default_grpc_port(), "--address");
         let addresses = addresses.map_err(|found| problems.extend(found));
         if let Some(name) = &self.kubernetes_secret
             && !kubernetes::is_valid_name(name)

@@ -30,6 +30,14 @@ pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
 /// Where the gRPC server listens by default.
 pub const GRPC_DEFAULT: &str = "127.0.0.1:8441";
 
+/// The port of [`GRPC_DEFAULT`].
+pub(crate) fn default_grpc_port() -> u16 {
+    let address: SocketAddr = GRPC_DEFAULT
+        .parse()
+        .expect("the default is a socket address");
+    address.port()
+}
+
 /// Where everything is kept by default.
 const DATA_DEFAULT: &str = "./vigilmon-data";
 /// What is logged by default.

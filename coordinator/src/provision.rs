@@ -51,18 +51,25 @@ pub(crate) enum Registration {
 }
 
 impl TokenFile {
-    /// Parses a file. A problem never contains any part of `contents`.
-    pub(crate) fn parse(name: &str, contents: &str) -> Result<Self, Problem> {
+    /// Parses a file, whose token must differ from those of `others`. A problem never contains any
+    /// part of `contents`.
+    pub(crate) fn parse(name: &str, contents: &str, others: &[Self]) -> Result<Self, Problem> {
         let problem = |message: String, remedy: &str| Problem {
             field: name.to_owned(),
             message,
             remedy: remedy.to_owned(),
             dangling: false,
         };
-        let valid = |secret: &str, kind| Self {
-            name: name.to_owned(),
-            digest: token::digest(secret),
-            kind,
+        let valid = |secret: &str, kind| {
+            let digest = token::digest(secret);
+            if let Some(other) = others.iter().find(|other| other.digest == digest) {
+                return Err(problem(
+                    format!("contains the same token as {}", other.name),
+                    "delete it and run `vigilmon-coordinator init` again",
+                ));
+            }
+            let name = name.to_owned();
+            Ok(Self { name, digest, kind })
         };
         let missing = |expected: &str, prefix: &str| {
             let format = format!("{prefix} and {SECRET_DIGITS} hexadecimal digits");
@@ -71,7 +78,7 @@ impl TokenFile {
         if name == ADMIN_FILE {
             let secret = text::value(contents).unwrap_or_default();
             return match is_complete(secret, API_PREFIX) {
-                true => Ok(valid(secret, TokenKind::Admin)),
+                true => valid(secret, TokenKind::Admin),
                 false => Err(missing("an API token", API_PREFIX)),
             };
         }
@@ -83,7 +90,7 @@ impl TokenFile {
         let join = match Credential::parse(contents) {
             Ok(Credential::Join(join)) => *join,
             Ok(Credential::Agent(secret)) if is_complete(secret.expose(), AGENT_PREFIX) => {
-                return Ok(valid(secret.expose(), TokenKind::Agent(region)));
+                return valid(secret.expose(), TokenKind::Agent(region));
             }
             Ok(Credential::Agent(_)) | Err(InvalidCredential::Unrecognized) => {
                 let expected = format!("a join token ({}…) or an agent token", join_token::PREFIX);
@@ -98,7 +105,7 @@ impl TokenFile {
             let remedy = format!("rename it to {}", file_name(join.region()));
             return Err(problem(message, &remedy));
         }
-        Ok(valid(join.secret().expose(), TokenKind::Join(join.clone())))
+        valid(join.secret().expose(), TokenKind::Join(join.clone()))
     }
 
     pub(crate) const fn join_token(&self) -> Option<&JoinToken> {
@@ -168,24 +175,19 @@ pub(crate) fn read(directory: &Path, keys: &Path) -> (Vec<TokenFile>, Problems) 
         let mut reject = |message: String, remedy: &str| {
             problems.add(path.display().to_string(), message, remedy);
         };
-        let token = match read_file(&path).map(|contents| TokenFile::parse(&name, &contents)) {
-            Ok(Ok(token)) => token,
-            Ok(Err(problem)) => {
-                reject(problem.message, &problem.remedy);
-                continue;
-            }
-            Err(message) => {
-                reject(message, "");
-                continue;
-            }
-        };
-        if let Some(other) = tokens.iter().find(|other| other.digest == token.digest) {
-            let message = format!("contains the same token as {}", other.name);
-            reject(
-                message,
-                "delete it and run `vigilmon-coordinator init` again",
-            );
-        } else if let (Some(join), Ok(ca)) = (token.join_token(), &ca)
+        let token =
+            match read_file(&path).map(|contents| TokenFile::parse(&name, &contents, &tokens)) {
+                Ok(Ok(token)) => token,
+                Ok(Err(problem)) => {
+                    reject(problem.message, &problem.remedy);
+                    continue;
+                }
+                Err(message) => {
+                    reject(message, "");
+                    continue;
+                }
+            };
+        if let (Some(join), Ok(ca)) = (token.join_token(), &ca)
             && !contains_ca(ca, join.ca())
         {
             reject(

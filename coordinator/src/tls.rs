@@ -26,7 +26,6 @@ mod server_tls;
 pub use accept::{Secure, accept};
 pub(crate) use machine::host_name;
 pub use machine::server_names;
-pub(crate) use server_tls::OWN_NAME;
 pub use server_tls::{Certificate, CertificateError, ServerTls};
 
 /// The file of the authority's certificate within the data folder.
@@ -109,6 +108,11 @@ impl Authority {
         &self.pem
     }
 
+    /// The certificate that belongs to its key, in DER format, if the file contains one.
+    pub(crate) fn der(&self) -> Option<Vec<u8>> {
+        certificate_for_key(&self.pem, &self.key)
+    }
+
     /// Its certificate and the public half of its key, however their files are encoded.
     pub(crate) fn public_parts(&self) -> Vec<u8> {
         let certificates = vigilmon_runtime::tls::certificates(self.pem.as_bytes(), CA_FILE);
@@ -184,18 +188,28 @@ pub(crate) fn new_ca_certificate(key: &str) -> Result<rcgen::Certificate, rcgen:
     params().self_signed(&KeyPair::from_pem(key)?)
 }
 
-/// Whether a PEM file contains a certificate with the same subject and public key as `der`. Such
-/// certificates are interchangeable even if one was signed again.
+/// The certificate in a PEM file that belongs to a CA key, in DER format. The file may also
+/// contain other certificates, in any order.
+pub(crate) fn certificate_for_key(pem: &str, key: &KeyPair) -> Option<Vec<u8>> {
+    find_ca(pem, params().self_signed(key).ok()?.der())
+}
+
+/// Whether a PEM file contains a certificate that is interchangeable with `der`.
 pub(crate) fn contains_ca(pem: &str, der: &[u8]) -> bool {
-    let anchors = |certificates: Vec<CertificateDer<'static>>| {
+    find_ca(pem, der).is_some()
+}
+
+/// Compares the subject and the public key, so that a certificate that was signed again matches.
+fn find_ca(pem: &str, der: &[u8]) -> Option<Vec<u8>> {
+    let anchor = |der: &[u8]| {
         let mut store = rustls::RootCertStore::empty();
-        store.add_parsable_certificates(certificates);
-        store.roots
+        store.add(CertificateDer::from(der)).ok()?;
+        store.roots.pop()
     };
-    let in_file = vigilmon_runtime::tls::certificates(pem.as_bytes(), CA_FILE);
-    let in_file = anchors(in_file.unwrap_or_default());
-    let wanted = anchors(vec![der.to_vec().into()]);
-    wanted.iter().any(|anchor| in_file.contains(anchor))
+    let wanted = anchor(der)?;
+    let in_file = vigilmon_runtime::tls::certificates(pem.as_bytes(), CA_FILE).ok()?;
+    let mut in_file = in_file.iter().map(|certificate| certificate.to_vec());
+    in_file.find(|der| anchor(der).as_ref() == Some(&wanted))
 }
 
 /// The certificate in a file that begins so; one that is damaged is as good as none.
@@ -303,6 +317,22 @@ mod tests {
         use std::os::unix::fs::PermissionsExt;
         let mode = fs::metadata(&file).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
+    }
+
+    #[test]
+    fn the_own_certificate_is_selected_from_a_bundle() {
+        let dir = tempfile::tempdir().unwrap();
+        let own = Authority::open(dir.path()).unwrap();
+        let other = new_ca_certificate(&new_ca_key().unwrap()).unwrap().pem();
+        let der_with = |pem: &str| {
+            fs::write(dir.path().join(CA_FILE), pem).unwrap();
+            Authority::open(dir.path()).unwrap().der()
+        };
+        assert_eq!(
+            der_with(&format!("{other}{}", own.pem())).unwrap(),
+            own.der().unwrap()
+        );
+        assert_eq!(der_with(&other), None);
     }
 
     #[test]

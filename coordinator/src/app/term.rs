@@ -103,8 +103,8 @@ impl Term {
         }
         if let Some(directory) = options.provision.clone() {
             let keys = keys.folder.clone();
-            let provisioner = Provisioner::start(directory, keys, engine.clone()).await?;
-            self.spawn("provisioning", provisioner.run());
+            let provisioner = Provisioner::start(directory, keys, &engine).await;
+            self.spawn("provisioning", provisioner.run(engine.clone()));
         }
         let worker = notify::Worker::new(notify::Options {
             outbox: Arc::clone(&self.stores.state),
@@ -173,9 +173,9 @@ impl Term {
                     .is_none()
                     .then(|| process.folder.path().to_owned()),
                 coordinators: Some(coordinators),
-                enrollment: Some(grpc::Enrollment {
+                enrollment: keys.authority.der().map(|ca| grpc::Enrollment {
                     listen: process.grpc,
-                    ca: keys.authority.pem().to_owned(),
+                    ca,
                 }),
             },
             stop,

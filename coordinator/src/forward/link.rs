@@ -22,11 +22,12 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::cluster::Identity;
+use vigilmon_common::join_token::SERVER_NAME;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::envelope::{self, Kind, Proof};
 use crate::keys::Keys;
-use crate::tls::{CA_FILE, OWN_NAME};
+use crate::tls::CA_FILE;
 
 /// How long it may take to connect and to be answered a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -89,7 +90,7 @@ impl Peers {
         let socket = TcpStream::connect(&to.address).await?.into_std()?;
         socket.set_nodelay(true)?;
         let stream = TcpStream::from_std(socket.try_clone()?)?;
-        let stream = self.tls.connect(OWN_NAME.try_into()?, stream).await?;
+        let stream = self.tls.connect(SERVER_NAME.try_into()?, stream).await?;
         let (sender, driver) = Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
             .keep_alive_interval(KEEPALIVE)

@@ -138,7 +138,7 @@ impl KubernetesSecret {
             StatusCode::UNPROCESSABLE_ENTITY if is_immutable => {
                 "recreate the Secret with the same data but without `immutable`".to_owned()
             }
-            _ => "fix that cause and run this command again".to_owned(),
+            _ => "resolve the error and run this command again".to_owned(),
         };
         anyhow!(
             "cannot {verb} the Secret {namespace}/{name}: the API server returned {status} \

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use rcgen::KeyPair;
 use url::Url;
-use vigilmon_common::join_token::JoinToken;
+use vigilmon_common::join_token::{InvalidContents, JoinToken};
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
@@ -26,6 +27,13 @@ pub(super) struct Plan {
     pub(super) other_addresses: Vec<(String, Vec<Url>)>,
 }
 
+/// A CA whose certificate matches its key.
+struct Ca {
+    /// The contents of ca.pem, which may include other certificates.
+    pem: String,
+    der: Vec<u8>,
+}
+
 impl Plan {
     /// The field of each problem is the name of an entry.
     pub(super) fn new(
@@ -38,27 +46,27 @@ impl Plan {
         plan.secret_key(existing, &mut problems);
         let ca = plan.ca(existing, &mut problems);
         let requested: Vec<_> = regions.iter().map(provision::file_name).collect();
+        let mut files = Vec::new();
         for (name, contents) in existing {
             if !provision::is_token_file(name) {
                 continue;
             }
-            let is_requested = name == ADMIN_FILE || requested.contains(name);
-            let file = match TokenFile::parse(name, contents.expose()) {
+            // `--provision` rejects an invalid file even if this run did not request it.
+            let file = match TokenFile::parse(name, contents.expose(), &files) {
                 Ok(file) => file,
-                Err(problem) if is_requested => {
+                Err(problem) => {
                     problems.extend(problem.into());
                     continue;
                 }
-                // It may belong to another application that shares the Secret.
-                Err(_) => continue,
             };
+            files.push(file.clone());
             plan.keep.push(name.clone());
             let Some(token) = file.join_token() else {
                 continue;
             };
             if ca
                 .as_ref()
-                .is_some_and(|ca| !tls::contains_ca(ca, token.ca()))
+                .is_some_and(|ca| !tls::contains_ca(&ca.pem, token.ca()))
             {
                 problems.add(
                     name,
@@ -66,7 +74,7 @@ impl Plan {
                     "restore them or specify their directory with --keys, or delete this token to \
                      create a new one",
                 );
-            } else if is_requested && as_set(token.addresses()) != as_set(addresses) {
+            } else if requested.contains(name) && as_set(token.addresses()) != as_set(addresses) {
                 let addresses = token.addresses().to_vec();
                 plan.other_addresses.push((name.clone(), addresses));
             }
@@ -104,8 +112,8 @@ impl Plan {
         }
     }
 
-    /// Returns the CA certificate in PEM format, unless the CA has a problem.
-    fn ca(&mut self, existing: &Entries, problems: &mut Problems) -> Option<String> {
+    /// Returns the CA, unless it has a problem.
+    fn ca(&mut self, existing: &Entries, problems: &mut Problems) -> Option<Ca> {
         let certificate = existing.get(CA_FILE).map(Secret::expose);
         let key = match existing.get(CA_KEY_FILE) {
             Some(key) => {
@@ -122,44 +130,43 @@ impl Plan {
             }
             None => tls::new_ca_key().inspect(|key| self.add(CA_KEY_FILE, key.clone())),
         };
-        let Ok(derived) = key.and_then(|key| tls::new_ca_certificate(&key)) else {
+        let parsed =
+            key.and_then(|key| Ok((KeyPair::from_pem(&key)?, tls::new_ca_certificate(&key)?)));
+        let Ok((key, derived)) = parsed else {
             problems.add(CA_KEY_FILE, "is not a valid private key", RESTORE);
             return None;
         };
+        let pem = certificate.map_or_else(|| derived.pem(), str::to_owned);
+        let Some(der) = tls::certificate_for_key(&pem, &key) else {
+            problems.add(
+                CA_FILE,
+                "is not the certificate that Vigilmon created for ca.key",
+                "restore both files from your copy of the keys, or delete ca.pem to recreate it \
+                 from ca.key",
+            );
+            return None;
+        };
         match certificate {
-            None => self.add(CA_FILE, derived.pem()),
-            Some(pem) if tls::contains_ca(pem, derived.der()) => {
-                self.keep.push(CA_FILE.to_owned());
-                return Some(pem.to_owned());
-            }
-            Some(_) => {
-                problems.add(
-                    CA_FILE,
-                    "is not the certificate that Vigilmon created for ca.key",
-                    "restore both files from your copy of the keys, or delete ca.pem to recreate \
-                     it from ca.key",
-                );
-                return None;
-            }
+            Some(_) => self.keep.push(CA_FILE.to_owned()),
+            None => self.add(CA_FILE, pem.clone()),
         }
-        Some(derived.pem())
+        Some(Ca { pem, der })
     }
 }
 
-fn new_join_token(region: &Region, addresses: &[Url], ca: &str) -> anyhow::Result<JoinToken> {
-    let certificates = vigilmon_runtime::tls::certificates(ca.as_bytes(), CA_FILE)?;
-    let ca = certificates
-        .first()
-        .map(|der| der.to_vec())
-        .unwrap_or_default();
+fn new_join_token(
+    region: &Region,
+    addresses: &[Url],
+    ca: &Ca,
+) -> Result<JoinToken, InvalidContents> {
     let secret = Secret::new(random::token(AGENT_PREFIX));
-    Ok(JoinToken::new(
+    JoinToken::new(
         addresses.to_vec(),
         region.clone(),
         secret,
-        ca,
+        ca.der.clone(),
         None,
-    )?)
+    )
 }
 
 fn as_set(addresses: &[Url]) -> BTreeSet<&Url> {

@@ -10,7 +10,7 @@ fn plan(existing: &Entries, regions: &[&str], addresses: &[&str]) -> Result<Plan
         .iter()
         .map(|it| Region::parse(it).unwrap())
         .collect();
-    let addresses = join_token::parse_addresses(addresses, DEFAULT_PORT, "").unwrap();
+    let addresses = join_token::parse_addresses(addresses, default_grpc_port(), "").unwrap();
     Plan::new(existing, &regions, &addresses)
 }
 
@@ -120,7 +120,13 @@ fn all_corrupt_entries_are_listed_without_their_contents() {
     let problems = plan(&existing, &["eu"], &["a"]).unwrap_err();
     assert_eq!(
         fields(&problems),
-        ["secret.key", "ca.key", "admin.token", "eu.token"]
+        [
+            "secret.key",
+            "ca.key",
+            "admin.token",
+            "eu.token",
+            "other.token"
+        ]
     );
     assert!(!problems.to_string().contains("hunter2"));
 }
@@ -130,20 +136,34 @@ fn token_files_tolerate_editors_and_accept_plain_agent_tokens() {
     let mut existing = complete();
     let join = JoinToken::parse(existing["eu.token"].expose()).unwrap();
     existing.insert("us.token".to_owned(), join.secret().clone());
-    let digest = |name: &str, text: &str| TokenFile::parse(name, text).unwrap().digest;
+    let digest = |name: &str, text: &str| TokenFile::parse(name, text, &[]).unwrap().digest;
     for name in ["admin.token", "eu.token", "us.token"] {
         let text = existing[name].expose().trim();
         assert_eq!(
             digest(name, &format!("\u{feff} \"{text}\"\r\n")),
             digest(name, text)
         );
-        assert!(TokenFile::parse(name, &text[..text.len() - 1]).is_err());
+        assert!(TokenFile::parse(name, &text[..text.len() - 1], &[]).is_err());
     }
     assert_eq!(
         digest("eu.token", existing["eu.token"].expose()),
         digest("us.token", join.secret().expose())
     );
+    let duplicate = plan(&existing, &["us"], &["a"]).unwrap_err();
+    assert_eq!(fields(&duplicate), ["us.token"]);
+    existing.remove("eu.token");
     assert!(plan(&existing, &["us"], &["a"]).unwrap().create.is_empty());
+}
+
+#[test]
+fn a_join_token_contains_the_own_ca_even_if_another_certificate_comes_first() {
+    let mut existing = complete();
+    let bundle = [complete()["ca.pem"].expose(), existing["ca.pem"].expose()].concat();
+    existing.insert("ca.pem".to_owned(), bundle.into());
+    let plan = plan(&existing, &["us"], &["a"]).unwrap();
+    let us = JoinToken::parse(plan.create[0].1.expose()).unwrap();
+    let eu = JoinToken::parse(existing["eu.token"].expose()).unwrap();
+    assert_eq!(us.ca(), eu.ca());
 }
 
 #[test]

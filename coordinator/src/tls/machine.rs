@@ -37,7 +37,7 @@ pub(crate) fn host_name() -> String {
     host_names()
         .into_iter()
         .next()
-        .unwrap_or_else(|| super::OWN_NAME.to_owned())
+        .unwrap_or_else(|| vigilmon_common::join_token::SERVER_NAME.to_owned())
 }
 
 fn addresses() -> Vec<IpAddr> {

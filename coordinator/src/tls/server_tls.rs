@@ -15,10 +15,8 @@ use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use vigilmon_common::join_token::SERVER_NAME;
 use vigilmon_runtime::tls::{self, InvalidPem};
-
-/// The name by which this machine calls itself: there the coordinator shows its own certificate.
-pub(crate) const OWN_NAME: &str = "localhost";
 
 /// A certificate with its chain and its key, which fit each other.
 #[derive(Clone, Debug)]
@@ -191,7 +189,7 @@ impl ServerTls {
         let Some(own) = &self.0.own else {
             return given.as_ref().clone();
         };
-        let asked = name.filter(|name| *name != OWN_NAME);
+        let asked = name.filter(|name| *name != SERVER_NAME);
         let fits = asked.and_then(|name| given.as_ref().clone().filter(|given| given.is_for(name)));
         Some(fits.unwrap_or_else(|| own.clone()))
     }

@@ -15,15 +15,14 @@ use vigilmon_common::redact::reject_token;
 use vigilmon_proto::v1;
 
 use crate::grpc::{Api, error, token};
-use crate::tls::CA_FILE;
 
 /// What agents need to know about this coordinator's gRPC server.
 #[derive(Clone, Debug)]
 pub struct Enrollment {
     /// The address that it listens on.
     pub listen: SocketAddr,
-    /// The certificate of the coordinator's own CA, in PEM format.
-    pub ca: String,
+    /// The certificate of the coordinator's own CA, in DER format.
+    pub ca: Vec<u8>,
 }
 
 /// A valid request for an agent token.
@@ -110,8 +109,8 @@ impl Join {
         problems: &mut Problems,
     ) -> Result<Option<Self>, Status> {
         let enrollment = api.surroundings.enrollment.as_ref();
-        let Enrollment { listen, ca } =
-            enrollment.ok_or_else(|| cannot_create("the coordinator has no CA"))?;
+        let Enrollment { listen, ca } = enrollment
+            .ok_or_else(|| cannot_create("ca.pem does not contain the certificate for ca.key"))?;
         let given =
             match join_token::parse_addresses(&request.addresses, listen.port(), "addresses") {
                 Ok(given) => given,
@@ -143,14 +142,9 @@ impl Join {
             false => given,
         };
         let warning = reachability.warning(&addresses, are_defaults);
-        let certificates = vigilmon_runtime::tls::certificates(ca.as_bytes(), CA_FILE);
-        let certificates = certificates.map_err(cannot_create)?;
         Ok(Some(Self {
             addresses,
-            ca: certificates
-                .first()
-                .map(|ca| ca.to_vec())
-                .unwrap_or_default(),
+            ca: ca.clone(),
             warning: warning.unwrap_or_default(),
         }))
     }
