@@ -26,7 +26,7 @@ use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Supervisor;
 
 use crate::control::Order;
-use crate::link::{Backfill, Connection, Dialer, Event, Happened};
+use crate::link::{Backfill, Cause, Connection, Dialer, Event, Happened};
 use crate::metrics::Metrics;
 use crate::probe::Probe;
 use crate::storage::{self, Storage};
@@ -206,7 +206,7 @@ impl<P: Probe> Runner<P> {
                 }
                 // The present session stands by the former token, which may be revoked next.
                 if is_new && self.connection.is_some() {
-                    self.lost(false, "reconnecting with the new token");
+                    self.lost(Cause::Connection, "reconnecting with the new token");
                 }
             }
             Turn::Storage(event) => {
@@ -250,7 +250,7 @@ impl<P: Probe> Runner<P> {
                 self.compare_clocks(&message);
                 self.session(agent::Input::Received(*message));
             }
-            Happened::Ended { refused, error } if of_session => self.lost(refused, &error),
+            Happened::Ended { cause, error } if of_session => self.lost(cause, &error),
             Happened::BackfillAcked(ack) if of_backfill => {
                 self.session(agent::Input::BackfillAcked(ack));
             }
@@ -294,7 +294,8 @@ impl<P: Probe> Runner<P> {
         }
     }
 
-    fn lost(&mut self, refused: bool, error: &str) {
+    fn lost(&mut self, cause: Cause, error: &str) {
+        let refused = cause != Cause::Connection;
         let connection = self.connection.take();
         self.backfill = None;
         let coordinator = connection.map(|c| c.coordinator).unwrap_or_default();
@@ -303,12 +304,18 @@ impl<P: Probe> Runner<P> {
             warn!(coordinator, error, "session lost");
             self.warnings = Warnings::default();
         } else if refused {
-            warn!(coordinator, error, "coordinator rejected this agent");
+            warn!(
+                coordinator,
+                error, "coordinator rejected this agent, retrying"
+            );
         } else if self.warnings.is_news(&coordinator, error, now) {
             warn!(coordinator, error, "cannot reach the coordinator");
         }
         let jitter = random::fraction();
-        self.session(agent::Input::Disconnected { refused, jitter });
+        self.session(match cause {
+            Cause::Token => agent::Input::Rejected { jitter },
+            Cause::Connection | Cause::Protocol => agent::Input::Disconnected { refused, jitter },
+        });
     }
 
     fn publish(&self) {

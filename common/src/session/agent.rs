@@ -93,8 +93,14 @@ pub enum Input {
     Connected,
     /// The stream ended, or could not be opened.
     Disconnected {
-        /// The coordinator refused us by a status: token, region or version.
+        /// The coordinator returned an error that an immediate retry would repeat.
         refused: bool,
+        /// A random fraction in `0.0..1.0`.
+        jitter: f64,
+    },
+    /// Like a refused [`Input::Disconnected`], because the token is invalid or does not permit
+    /// this agent. This also discards the saved assignment.
+    Rejected {
         /// A random fraction in `0.0..1.0`.
         jitter: f64,
     },
@@ -197,6 +203,10 @@ impl AgentEnd {
         match input {
             Input::Connected => self.connected(now, out),
             Input::Disconnected { refused, jitter } => self.disconnected(refused, jitter, now),
+            Input::Rejected { jitter } => {
+                self.contact = Contact::Rejected;
+                self.disconnected(true, jitter, now);
+            }
             Input::Received(message) => self.received(message, now, out),
             Input::Produced(result) => self.produced(result, now, out),
             Input::Answered { nonce, answer } => {

@@ -88,8 +88,8 @@ impl Service {
             .and_then(|(_, token)| self.engine.agent_token(token.trim()))
             .ok_or_else(|| {
                 error::unauthenticated(
-                    "this agent token is unknown, expired or revoked; create a new one with \
-                     `vigilmon agent token add`",
+                    "this agent token is unknown, expired or revoked; if it is not waiting to be \
+                     provisioned, create a new one with `vigilmon agent token add`",
                 )
             })
     }

@@ -37,8 +37,8 @@ pub(crate) enum Happened {
     Received(Box<CoordinatorMessage>),
     /// The session's stream ended.
     Ended {
-        /// The coordinator refused us: token, region or version.
-        refused: bool,
+        /// Decides how soon to retry, and whether to keep the saved assignment.
+        cause: Cause,
         /// Why, for people.
         error: String,
     },
@@ -46,6 +46,17 @@ pub(crate) enum Happened {
     BackfillAcked(Ack),
     /// The Backfill stream ended.
     BackfillEnded(String),
+}
+
+/// Why a stream ended.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Cause {
+    /// The connection failed or was closed.
+    Connection,
+    /// The server cannot process this agent's messages, which says nothing about the token.
+    Protocol,
+    /// The token is invalid, or does not permit this agent.
+    Token,
 }
 
 /// The session's stream; dropping it ends it at once.
@@ -94,8 +105,8 @@ impl Connection {
         supervisor.spawn("agent session", Policy::BestEffort, async move {
             let reporter = Reporter { stream, events };
             let ran = cancel.run_until_cancelled(session(&road, messages, &reporter));
-            if let Some(End { refused, error }) = ran.await {
-                reporter.tell(Happened::Ended { refused, error }).await;
+            if let Some(End { cause, error }) = ran.await {
+                reporter.tell(Happened::Ended { cause, error }).await;
             }
             Ok(())
         });
@@ -187,14 +198,14 @@ impl Reporter {
 
 /// How a stream ended.
 struct End {
-    refused: bool,
+    cause: Cause,
     error: String,
 }
 
 impl End {
     fn because(error: impl Into<String>) -> Self {
         Self {
-            refused: false,
+            cause: Cause::Connection,
             error: error.into(),
         }
     }
@@ -207,21 +218,18 @@ impl From<Status> for End {
             return Self::because(format!("{error}; {}", error.hint()));
         }
         // The codes that agent.proto names, and a coordinator that does not know agents at all.
-        let refused = [
-            Code::Unauthenticated,
-            Code::PermissionDenied,
-            Code::FailedPrecondition,
-            Code::InvalidArgument,
-            Code::Unimplemented,
-        ];
+        let cause = match status.code() {
+            Code::Unauthenticated | Code::PermissionDenied => Cause::Token,
+            Code::FailedPrecondition | Code::InvalidArgument | Code::Unimplemented => {
+                Cause::Protocol
+            }
+            _ => Cause::Connection,
+        };
         let error = match status.message() {
             "" => status.code().description().to_owned(),
             message => message.to_owned(),
         };
-        Self {
-            refused: refused.contains(&status.code()),
-            error,
-        }
+        Self { cause, error }
     }
 }
 
@@ -300,12 +308,26 @@ mod tests {
             (page, "HTTP 502 Bad Gateway"),
             (empty, "HTTP 404 Not Found"),
         ] {
-            let End { refused, error } = status.into();
-            assert!(!refused, "{error}");
+            let End { cause, error } = status.into();
+            assert_eq!(cause, Cause::Connection, "{error}");
             assert!(
                 error.starts_with("a proxy") && error.contains(expected),
                 "{error}"
             );
+        }
+    }
+
+    #[test]
+    fn only_authentication_and_permission_errors_concern_the_token() {
+        for (code, expected) in [
+            (Code::Unauthenticated, Cause::Token),
+            (Code::PermissionDenied, Cause::Token),
+            (Code::FailedPrecondition, Cause::Protocol),
+            (Code::InvalidArgument, Cause::Protocol),
+            (Code::Unimplemented, Cause::Protocol),
+            (Code::Unavailable, Cause::Connection),
+        ] {
+            assert_eq!(End::from(Status::new(code, "")).cause, expected, "{code}");
         }
     }
 }

@@ -124,13 +124,16 @@ async fn a_token_that_the_coordinator_does_not_know_is_told_as_a_refusal() {
     connection.finish();
     let told = async {
         loop {
-            if let Happened::Ended { refused, error } = events.recv().await.unwrap().what {
-                return (refused, error);
+            if let Happened::Ended { cause, error } = events.recv().await.unwrap().what {
+                return (cause, error);
             }
         }
     };
     let told = tokio::time::timeout(PATIENCE, told).await.unwrap();
-    assert_eq!(told, (true, "unknown agent token".to_owned()));
+    assert_eq!(
+        told,
+        (super::Cause::Token, "unknown agent token".to_owned())
+    );
     drop(connection);
     assert!(supervisor.shut_down(Duration::from_secs(5)).await);
 }

@@ -10,7 +10,7 @@ use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 use vigilmon_runtime::random;
 
 use super::Runner;
-use crate::link::{Connection, Jammed};
+use crate::link::{Cause, Connection, Jammed};
 use crate::probe::Probe;
 
 impl<P: Probe> Runner<P> {
@@ -28,7 +28,7 @@ impl<P: Probe> Runner<P> {
     fn perform(&mut self, effect: Effect) {
         match effect {
             Effect::Connect => self.connect(),
-            Effect::Disconnect => self.lost(false, "the agent closed the session"),
+            Effect::Disconnect => self.lost(Cause::Connection, "the agent closed the session"),
             Effect::Send(message) => self.send(message),
             Effect::Apply(change) => self.put_in_force(change),
             Effect::Run(run) => self.run_now(*run),
@@ -93,7 +93,10 @@ impl<P: Probe> Runner<P> {
         };
         let sent = self.clock.now().wall;
         if connection.send(agent_message_to_wire(&message, sent)) == Err(Jammed) {
-            self.lost(false, "the send queue to the coordinator is full");
+            self.lost(
+                Cause::Connection,
+                "the send queue to the coordinator is full",
+            );
         }
     }
 

@@ -53,7 +53,7 @@ impl Directory {
         };
         // Opening a named pipe would block.
         if !metadata.is_file() {
-            return Err(Error::other("not a regular file"));
+            return Err(Error::new(ErrorKind::InvalidData, "not a regular file"));
         }
         check_size(metadata.len())?;
         let mut contents = Vec::new();
@@ -72,6 +72,15 @@ impl Directory {
         check_size(contents.len() as u64)?;
         files::replace(&path, contents, FILE_MODE)
     }
+}
+
+/// Whether [`Directory::read`] failed because the agent cannot have written this file. After any
+/// other error, the file may be intact.
+pub(super) fn is_invalid_file(error: &Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::InvalidData | ErrorKind::FileTooLarge
+    )
 }
 
 /// How to fix an error that [`Directory`] returned.

@@ -161,6 +161,47 @@ fn oversized_and_special_files_are_not_read() {
     let error = |name| directory.read(name).unwrap_err().to_string();
     assert_eq!(error(RESULTS), "the file is larger than 128 MiB");
     assert_eq!(error(ASSIGNMENT), "not a regular file");
+    for name in [RESULTS, ASSIGNMENT] {
+        assert!(directory::is_invalid_file(
+            &directory.read(name).unwrap_err()
+        ));
+    }
     assert!(directory.replace(ASSIGNMENT, Some(b"new")).is_err());
     assert!(!path.path().join(".assignment.tmp").exists());
+}
+
+#[test]
+fn a_read_error_postpones_loading_instead_of_discarding_the_file() {
+    let path = tempfile::tempdir().unwrap();
+    let (file, intact) = (path.path().join(ASSIGNMENT), path.path().join("intact"));
+    let clock = AgentClock::start(vigilmon_runtime::clock::SystemClock::shared());
+    let secs = clock.system_time().as_millis() / 1000;
+    fs::write(
+        &intact,
+        format::encode_assignment(assignment(secs), &own(), now(secs, secs)),
+    )
+    .unwrap();
+    // A regular file whose first byte cannot be read (EIO), even by root.
+    std::os::unix::fs::symlink("/proc/self/mem", &file).unwrap();
+    let (jobs, queue) = std::sync::mpsc::sync_channel(0);
+    let (report, mut events) = mpsc::channel(QUEUE_MAX);
+    let worker = Worker::new(path.path().to_owned(), clock);
+    let thread = std::thread::spawn(move || worker.run(&own(), &queue, &report));
+    // A job ends the wait for the next attempt early.
+    let wake = || {
+        let (checkpoint, cipher) = (Checkpoint::Results(Vec::new()), own());
+        jobs.send(Job { checkpoint, cipher }).unwrap();
+    };
+    wake();
+    assert!(events.try_recv().is_err());
+
+    fs::rename(&intact, &file).unwrap();
+    wake();
+    let event = events.blocking_recv();
+    assert!(
+        matches!(&event, Some(Event::Loaded(saved)) if saved.assignment.is_some()),
+        "{event:?}"
+    );
+    drop(jobs);
+    thread.join().unwrap();
 }

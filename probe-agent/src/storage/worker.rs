@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
 use tokio::sync::mpsc::Sender;
@@ -19,6 +19,9 @@ use crate::time::AgentClock;
 
 /// Stands for the directory itself in [`Worker::failing`].
 const DIRECTORY: &str = ".";
+
+/// `None` if a file does not exist, and an error if it is oversized or not a regular file.
+type Contents = Option<io::Result<Vec<u8>>>;
 
 pub(super) struct Worker {
     path: PathBuf,
@@ -38,9 +41,9 @@ impl Worker {
 
     /// Runs until `jobs` is closed.
     pub(super) fn run(mut self, cipher: &Cipher, jobs: &Receiver<Job>, events: &Sender<Event>) {
-        let directory = loop {
-            if let Some(directory) = self.report(DIRECTORY, Directory::open(&self.path)) {
-                break directory;
+        let (directory, files) = loop {
+            if let Some(opened) = self.report(DIRECTORY, open(&self.path)) {
+                break opened;
             }
             // No job arrives before `Loaded`, so this waits for the next attempt or for shutdown.
             if let Err(RecvTimeoutError::Disconnected) = jobs.recv_timeout(RETRY_INTERVAL) {
@@ -48,23 +51,23 @@ impl Worker {
             }
         };
         // Sending fails only if the agent has stopped, which also closes `jobs`.
-        let _ = events.blocking_send(Event::Loaded(self.load(&directory, cipher)));
+        let _ = events.blocking_send(Event::Loaded(self.load(files, cipher)));
         for Job { checkpoint, cipher } in jobs {
             let succeeded = self.write(&directory, checkpoint, &cipher);
             let _ = events.blocking_send(Event::Written { succeeded });
         }
     }
 
-    fn load(&self, directory: &Directory, cipher: &Cipher) -> Saved {
+    fn load(&self, [assignment, results]: [Contents; 2], cipher: &Cipher) -> Saved {
         let now = self.now();
-        let mut assignment = self.read(directory, ASSIGNMENT, |file| {
+        let mut assignment = self.decode(ASSIGNMENT, assignment, |file| {
             format::decode_assignment(file, cipher, now)
         });
         if let Some(expired) = assignment.take_if(|saved| saved.is_expired(now.agent)) {
             let last_contact = expired.last_contact.to_rfc3339();
             warn!(last_contact, "saved monitors have expired");
         }
-        let results = self.read(directory, RESULTS, |file| {
+        let results = self.decode(RESULTS, results, |file| {
             format::decode_results(file, cipher, now)
         });
         let results = results.unwrap_or_default();
@@ -80,15 +83,14 @@ impl Worker {
         }
     }
 
-    /// An unusable file is treated as absent, so the first checkpoint replaces or deletes it.
-    fn read<T>(
+    /// An invalid file is treated as absent, so the first checkpoint replaces or deletes it.
+    fn decode<T>(
         &self,
-        directory: &Directory,
         name: &str,
+        contents: Contents,
         decode: impl FnOnce(&mut [u8]) -> Result<T, InvalidFile>,
     ) -> Option<T> {
-        let contents = directory.read(name).transpose()?;
-        let decoded = contents.and_then(|mut file| decode(&mut file).map_err(io::Error::other));
+        let decoded = contents?.and_then(|mut file| decode(&mut file).map_err(io::Error::other));
         let file = self.path.join(name);
         decoded
             .inspect_err(|error| warn!(file = %file.display(), %error, "discarding a saved file"))
@@ -141,4 +143,18 @@ impl Worker {
             system: self.clock.system_time(),
         }
     }
+}
+
+/// Fails if a file that may be intact cannot be read, so that no checkpoint overwrites it.
+fn open(path: &Path) -> io::Result<(Directory, [Contents; 2])> {
+    let directory = Directory::open(path)?;
+    let read = |name: &str| match directory.read(name) {
+        Err(error) if !directory::is_invalid_file(&error) => Err(io::Error::new(
+            error.kind(),
+            format!("cannot read the {name} file: {error}"),
+        )),
+        contents => Ok(contents.transpose()),
+    };
+    let files = [read(ASSIGNMENT)?, read(RESULTS)?];
+    Ok((directory, files))
 }

@@ -49,9 +49,7 @@ impl AgentEnd {
             retry_at: now + wait,
         };
         self.away_since.get_or_insert(now);
-        if refused {
-            self.contact = Contact::Rejected;
-        } else if self.contact == Contact::Expected {
+        if self.contact == Contact::Expected {
             self.contact = Contact::Failed;
         }
         self.retained.disconnected();

@@ -1,8 +1,9 @@
 //! The state that survives a restart of the agent, and how it is restored.
 //!
 //! Saved results are queued for backfill and never enter the vote summary. Saved monitors are a
-//! fallback: they take effect only after a connection attempt has failed, so an agent that reaches
-//! its coordinator never checks outdated monitors, and a rejected agent checks nothing.
+//! fallback: they take effect only after a connection attempt has failed, and a rejected agent
+//! checks nothing. One failed attempt is enough even with several addresses, because waiting for
+//! each to time out would delay checks. The next session replaces the monitors.
 
 use std::time::Duration;
 

@@ -29,8 +29,7 @@ fn restart(bench: &Bench, now: Time) -> Bench {
 }
 
 fn reject(bench: &mut Bench, now: Time) -> Vec<Effect> {
-    let (refused, jitter) = (true, 0.0);
-    bench.on(Input::Disconnected { refused, jitter }, now)
+    bench.on(Input::Rejected { jitter: 0.0 }, now)
 }
 
 /// Performs the writes that are due, and returns each file's name and number of entries.
@@ -179,6 +178,28 @@ fn a_rejection_deletes_the_assignment_and_stops_restored_monitors() {
     restored.cut(at(1));
     let effects = reject(&mut restored, at(2));
     assert_eq!(change(&effects).unwrap().removes.len(), 2);
+}
+
+#[test]
+fn a_protocol_error_keeps_the_assignment_and_starts_saved_monitors() {
+    let mut bench = restart(&Bench::up(), at(10));
+    let (refused, jitter) = (true, 0.0);
+    let effects = bench.on(Input::Disconnected { refused, jitter }, at(11));
+    assert!(change(&effects).unwrap().is_restored());
+    assert!(saved(&bench, at(11)).assignment.is_some());
+}
+
+#[test]
+fn a_rejected_agent_retries_until_its_token_is_provisioned() {
+    let mut bench = restart(&Bench::up(), at(0));
+    for secs in [0, 15, 30] {
+        reject(&mut bench, at(secs));
+        assert_eq!(bench.end.next_wake(), Some(at(secs + 15)));
+        assert_eq!(bench.on(Input::Tick, at(secs + 15)), [Effect::Connect]);
+    }
+    bench.connect(at(45), welcome(Sync::Snapshot, 4096));
+    bench.hold(&[assigned(3, 1)], at(45));
+    assert!(saved(&bench, at(45)).assignment.is_some());
 }
 
 #[test]
