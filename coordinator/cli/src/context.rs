@@ -218,7 +218,7 @@ fn read_pem(path: &Path) -> Result<Vec<u8>, Failure> {
     tls::read(path).map_err(|error| Failure::new(exit::FAILED, error.to_string(), ""))
 }
 
-/// Whether a directory on the way cannot be searched, so that the file may well exist.
+/// Whether a parent directory cannot be searched, so that the file may well exist.
 fn is_inaccessible(path: &Path) -> bool {
     let exists = path.try_exists();
     exists.is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)

@@ -26,10 +26,10 @@ pub(super) fn listen(options: &Options) -> anyhow::Result<Listeners> {
         })
     };
     Ok(Listeners {
-        http: bind("--http", options.http)?,
-        grpc: bind("--grpc", options.grpc)?,
+        http: bind("--http (VIGILMON_HTTP)", options.http)?,
+        grpc: bind("--grpc (VIGILMON_GRPC)", options.grpc)?,
         metrics: match options.metrics {
-            Some(address) => Some(bind("--metrics", address)?),
+            Some(address) => Some(bind("--metrics (VIGILMON_METRICS)", address)?),
             None => None,
         },
     })

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde_json::json;
-use url::{Position, Url};
+use url::{Host, Position, Url};
 use vigilmon_common::text;
 use vigilmon_proto::v1;
 
@@ -60,12 +60,24 @@ fn parse_address(given: &str) -> Result<Url, Failure> {
         false => Url::parse(&format!("http://{given}")),
     };
     let is_valid = |url: &Url| matches!(url.scheme(), "http" | "https");
-    url.ok().filter(is_valid).ok_or_else(|| {
+    let url = url.ok().filter(is_valid).ok_or_else(|| {
         Failure::usage(
             "--url is not a valid HTTP or HTTPS address",
             "use a host and port, such as http://192.168.1.5:9000 or http://[fd00::5]:9000",
         )
-    })
+    })?;
+    let is_unspecified = match url.host() {
+        Some(Host::Ipv4(ip)) => ip.is_unspecified(),
+        Some(Host::Ipv6(ip)) => ip.to_canonical().is_unspecified(),
+        Some(Host::Domain(_)) | None => false,
+    };
+    if is_unspecified {
+        return Err(Failure::usage(
+            "--url is a listen address, which a browser cannot open",
+            "use localhost or an IP address of the server, such as http://192.168.1.5:9000",
+        ));
+    }
+    Ok(url)
 }
 
 /// The link with the scheme, host and port of `address`, and a hint if it may not open. The path
@@ -107,7 +119,14 @@ mod tests {
             let expected = format!("{origin}/ops/sign-in/secret");
             assert_eq!(link_at(LINK, Some(&address)), (expected, None));
         }
-        for invalid in ["", "ftp://host", "host:port", "fd00::5"] {
+        for invalid in [
+            "",
+            "ftp://host",
+            "host:port",
+            "fd00::5",
+            "0.0.0.0:8600",
+            "http://[::]",
+        ] {
             assert_eq!(parse_address(invalid).unwrap_err().code, exit::USAGE);
         }
     }

@@ -38,7 +38,7 @@ use crate::output;
 
 pub(super) mod daemons;
 mod demo;
-mod surroundings;
+mod output_target;
 mod welcome;
 
 /// Run a coordinator and one agent per region in a single process

@@ -10,7 +10,7 @@ use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 
 /// The maximum number of existing regions that are listed next to a new one.
-const BESIDE_MAX: usize = 5;
+const LISTED_REGIONS_MAX: usize = 5;
 
 /// A new token.
 #[derive(Args, Debug)]
@@ -121,19 +121,19 @@ fn print_next_step(join: Option<&v1::JoinToken>) {
     output::note("  VIGILMON_AGENT_TOKEN=TOKEN vigilmon-agent");
 }
 
-/// What to say of a token that made its region: a mistyped one would vote on every new monitor.
+/// The notes for a token that created its region. A mistyped region would vote on every new monitor.
 fn new_region(token: &v1::AgentToken, known: &[&str]) -> Vec<String> {
     let region = token.region.as_str();
     if known.contains(&region) {
         return Vec::new();
     }
-    let beside = match known {
+    let others = match known {
         [] => String::new(),
-        few if few.len() <= BESIDE_MAX => format!(" (in addition to {})", few.join(", ")),
+        few if few.len() <= LISTED_REGIONS_MAX => format!(" (in addition to {})", few.join(", ")),
         many => format!(" (in addition to {} others)", many.len()),
     };
     vec![
-        format!("created region {region}{beside}; new monitors will be checked from it"),
+        format!("created region {region}{others}; new monitors will be checked from it"),
         format!(
             "hint: to undo this, run `vigilmon agent token revoke {}`, then `vigilmon region remove {region}`",
             token.id
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_region_that_a_token_made_is_told_with_the_way_back() {
+    fn a_newly_created_region_is_reported_with_the_commands_to_remove_it() {
         let of = |region: &str| {
             let token = v1::AgentToken {
                 id: "t-1".to_owned(),

@@ -7,7 +7,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::shell::shell_word;
 use vigilmon_coordinator::app::App;
 
-use super::surroundings::Surroundings;
+use super::output_target::OutputTarget;
 use crate::{context, output};
 
 /// Where the values begin, and how wide a line may be.
@@ -21,7 +21,7 @@ const EXAMPLES: [&str; 2] = [
 
 /// Prints where everything is.
 pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
-    let surroundings = Surroundings::detect();
+    let target = OutputTarget::detect();
     let public = app.public_url.as_str().trim_end_matches('/');
     let grpc = match app.grpc.ip().is_unspecified() {
         true => format!("https://localhost:{} (all interfaces)", app.grpc.port()),
@@ -32,25 +32,25 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
         lines.extend(row("Demo", &format!("{public}/demo")));
     }
     lines.extend(row("Dashboard", &format!("{public}/")));
-    lines.extend(sign_in(app, surroundings));
+    lines.extend(sign_in(app, target));
     lines.extend(row("gRPC", &grpc));
     lines.extend(row("Regions", &local_regions(regions)));
     lines.extend(row("Can reach", &reaches(addresses)));
     lines.extend(row("Data directory", &app.data.display().to_string()));
     lines.push(String::new());
-    lines.extend(next_steps(&app.context, surroundings));
+    lines.extend(next_steps(&app.context, target));
     output::lines(&lines);
 }
 
 /// The link is a credential, so it is printed only where no log stores it.
-fn sign_in(app: &App, surroundings: Surroundings) -> Vec<String> {
-    let (text, below) = match surroundings {
-        Surroundings::Terminal => match app.sign_in_link() {
+fn sign_in(app: &App, target: OutputTarget) -> Vec<String> {
+    let (text, below) = match target {
+        OutputTarget::Terminal => match app.sign_in_link() {
             Ok(link) => ("single-use link, valid for 10 minutes:", link),
             Err(error) => return row("Sign in", &format!("{error:#}")),
         },
-        Surroundings::Log | Surroundings::Container(_) => {
-            let command = command(&app.context, surroundings, "sign-in");
+        OutputTarget::Log | OutputTarget::Container(_) => {
+            let command = command(&app.context, target, "sign-in");
             ("to get a single-use link, run:", command)
         }
     };
@@ -59,30 +59,30 @@ fn sign_in(app: &App, surroundings: Surroundings) -> Vec<String> {
     lines
 }
 
-fn next_steps(context: &Path, surroundings: Surroundings) -> Vec<String> {
+fn next_steps(context: &Path, target: OutputTarget) -> Vec<String> {
     let mut lines = vec!["In another terminal:".to_owned()];
-    let example = |arguments: &str| match surroundings {
-        Surroundings::Terminal | Surroundings::Log => format!("  vigilmon {arguments}"),
-        Surroundings::Container(_) => format!("  {}", command(context, surroundings, arguments)),
+    let example = |arguments: &str| match target {
+        OutputTarget::Terminal | OutputTarget::Log => format!("  vigilmon {arguments}"),
+        OutputTarget::Container(_) => format!("  {}", command(context, target, arguments)),
     };
-    if !matches!(surroundings, Surroundings::Container(_)) {
+    if !matches!(target, OutputTarget::Container(_)) {
         lines.push(format!("  export VIGILMON_CONTEXT={}", quoted(context)));
     }
     lines.extend(EXAMPLES.map(example));
-    let last = match surroundings {
-        Surroundings::Terminal => "Press Ctrl-C to stop. Your data is kept for the next start.",
-        Surroundings::Log => "Your data is kept for the next start.",
-        Surroundings::Container(_) => "Keep the data directory on a volume to preserve your data.",
+    let last = match target {
+        OutputTarget::Terminal => "Press Ctrl-C to stop. Your data is kept for the next start.",
+        OutputTarget::Log => "Your data is kept for the next start.",
+        OutputTarget::Container(_) => "Keep the data directory on a volume to preserve your data.",
     };
     lines.extend([String::new(), last.to_owned()]);
     lines
 }
 
 /// A command that reaches this server from any directory.
-fn command(context: &Path, surroundings: Surroundings, arguments: &str) -> String {
-    let exec = match surroundings {
-        Surroundings::Container(exec) => format!("{exec} "),
-        Surroundings::Terminal | Surroundings::Log => String::new(),
+fn command(context: &Path, target: OutputTarget, arguments: &str) -> String {
+    let exec = match target {
+        OutputTarget::Container(exec) => format!("{exec} "),
+        OutputTarget::Terminal | OutputTarget::Log => String::new(),
     };
     match context == Path::new(context::SYSTEM) {
         true => format!("{exec}vigilmon {arguments}"),
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn a_command_names_the_context_file_unless_the_cli_finds_it() {
-        let container = Surroundings::Container("docker exec NAME");
+        let container = OutputTarget::Container("docker exec NAME");
         assert_eq!(
             command(Path::new(context::SYSTEM), container, "sign-in"),
             "docker exec NAME vigilmon sign-in"
@@ -144,7 +144,7 @@ mod tests {
         assert_eq!(
             command(
                 Path::new("/my data/context.toml"),
-                Surroundings::Log,
+                OutputTarget::Log,
                 "sign-in"
             ),
             "vigilmon sign-in --context '/my data/context.toml'"

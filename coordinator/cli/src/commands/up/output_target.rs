@@ -17,7 +17,7 @@ const CONTAINER_LOGS: [&str; 2] = ["/proc/1/fd/1", "/dev/console"];
 
 /// Where the standard output goes.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Surroundings {
+pub(super) enum OutputTarget {
     /// An interactive terminal.
     Terminal,
     /// A file, a pipe or the journal.
@@ -26,7 +26,7 @@ pub(super) enum Surroundings {
     Container(&'static str),
 }
 
-impl Surroundings {
+impl OutputTarget {
     pub(super) fn detect() -> Self {
         if std::process::id() == 1 || CONTAINER_LOGS.into_iter().any(is_stdout) {
             return Self::Container(exec_command());
