@@ -1,6 +1,7 @@
 //! The two streams of a session, each a task of its own that ends with its handle.
 
 use tokio::sync::mpsc;
+use tokio::sync::mpsc::error::TrySendError;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::transport::Channel;
@@ -119,7 +120,7 @@ impl Connection {
 
     pub(crate) fn send(&self, message: v1::AgentMessage) -> Result<(), Jammed> {
         match &self.outbound {
-            Some(outbound) => outbound.try_send(message).map_err(|_| Jammed),
+            Some(outbound) => enqueue(outbound, message),
             None => Ok(()),
         }
     }
@@ -178,7 +179,15 @@ impl Backfill {
         let message = v1::BackfillMessage {
             message: Some(message),
         };
-        self.outbound.try_send(message).map_err(|_| Jammed)
+        enqueue(&self.outbound, message)
+    }
+}
+
+/// A closed queue is not an error: the stream has ended, and its task reports the actual cause.
+fn enqueue<T>(outbound: &mpsc::Sender<T>, message: T) -> Result<(), Jammed> {
+    match outbound.try_send(message) {
+        Ok(()) | Err(TrySendError::Closed(_)) => Ok(()),
+        Err(TrySendError::Full(_)) => Err(Jammed),
     }
 }
 
@@ -329,5 +338,14 @@ mod tests {
         ] {
             assert_eq!(End::from(Status::new(code, "")).cause, expected, "{code}");
         }
+    }
+
+    #[test]
+    fn a_closed_queue_is_not_reported_as_full() {
+        let (outbound, messages) = mpsc::channel(1);
+        assert_eq!(enqueue(&outbound, 1), Ok(()));
+        assert_eq!(enqueue(&outbound, 2), Err(Jammed));
+        drop(messages);
+        assert_eq!(enqueue(&outbound, 3), Ok(()));
     }
 }
