@@ -11,7 +11,7 @@ pub fn vigilmon(name: &str) -> PathBuf {
 /// A file that `tests/run deploy` has built, or the directory of these files if the name is empty.
 #[must_use]
 pub fn artifact(name: &str) -> PathBuf {
-    let path = place("VIGILMON_TEST_ARTIFACTS", "deploy").join(name);
+    let path = place("VIGILMON_TEST_ARTIFACTS", "tests/deploy").join(name);
     let shown = path.display();
     assert!(path.exists(), "{shown} is missing; run `tests/run deploy`");
     path
