@@ -8,7 +8,7 @@
 
 FROM rust:1.95-bookworm AS build
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends busybox ca-certificates libc6 libgcc-s1
+    && apt-get install -y --no-install-recommends binutils busybox ca-certificates libc6 libgcc-s1
 WORKDIR /src
 COPY Cargo.toml Cargo.lock LICENSE ./
 COPY common common
@@ -17,10 +17,12 @@ COPY probe-agent probe-agent
 COPY proto proto
 COPY tests tests
 COPY deploy/docker/assemble-files deploy/docker/entrypoint deploy/docker/
+# Cargo compares modification times, so a cached build can look newer than changed sources.
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     --mount=type=cache,target=/src/target,sharing=locked \
-    cargo build --locked --profile dist --workspace \
-        --bin vigilmon --bin vigilmon-coordinator --bin vigilmon-agent \
+    find . -path ./target -prune -o -type f -exec touch {} + \
+    && cargo build --locked --profile dist --bins \
+        --package=vigilmon --package=vigilmon-coordinator --package=vigilmon-agent \
     && deploy/docker/assemble-files target/dist /files
 
 FROM scratch AS base
