@@ -42,24 +42,32 @@ services:
     restart: "no"
     network_mode: none
     healthcheck: {disable: true}
+    environment:
+      REGIONS: us-east,eu-west,ap-southeast
     command:
       - sh
       - -euc
       - |
         umask 077
-        cd /tokens
         vigilmon-coordinator init --keys /var/lib/vigilmon --out /agents \
-          --regions "$$(echo * | tr ' ' ,)" --address https://coordinator:8441
-        for region in *; do
-          cp "/agents/$$region.token" "$$region/agent.token"
-          cp /var/lib/vigilmon/ca.pem "$$region/ca.pem"
+          --regions "$$REGIONS" --address https://coordinator:8441
+        number=0
+        for region in $$(echo "$$REGIONS" | tr , ' '); do
+          volume=/tokens/$$((number += 1))
+          if ! grep -q " $$volume " /proc/mounts; then
+            echo "error: region $$region has no token volume; mount one at $$volume in the init service" >&2
+            exit 2
+          fi
+          cp "/agents/$$region.token" "$$volume/agent.token"
+          cp /var/lib/vigilmon/ca.pem "$$volume/ca.pem"
         done
     volumes:
       - data:/var/lib/vigilmon
       - agents:/agents
-      - us-east-token:/tokens/us-east
-      - eu-west-token:/tokens/eu-west
-      - ap-southeast-token:/tokens/ap-southeast
+      # In the order of REGIONS. The image has the mount points /tokens/1 to /tokens/32.
+      - us-east-token:/tokens/1
+      - eu-west-token:/tokens/2
+      - ap-southeast-token:/tokens/3
 
   coordinator:
     <<: *service

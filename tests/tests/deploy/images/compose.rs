@@ -101,6 +101,36 @@ fn one_command_starts_three_regions_that_alert_and_keep_their_data() {
     }
 }
 
+#[test]
+fn regions_can_be_renamed_and_added() {
+    let host = Host::start();
+    let _api = prepare(&host);
+    let path = host.podman.directory().join("compose.yaml");
+    let file = fs::read_to_string(&path).unwrap();
+    let file = file.replace("ap-southeast", "asia");
+    let file = file.replace("eu-west,asia", "eu-west,asia,sa-east");
+    fs::write(&path, &file).unwrap();
+    host.sh("! docker compose up -d");
+    let output = host.podman.logs("vigilmon-init-1");
+    assert!(output.contains("mount one at /tokens/4"), "{output}");
+
+    let service = file.split("\n\n").find(|it| it.starts_with("  eu-west:"));
+    let service = service.unwrap().replace("eu-west", "sa-east");
+    let volumes = format!("\n{service}\n\nvolumes:\n  sa-east-token:\n  sa-east-state:\n");
+    let mounts = ":/tokens/3\n      - sa-east-token:/tokens/4\n";
+    let file = file.replace("\nvolumes:\n", &volumes);
+    fs::write(&path, file.replace(":/tokens/3\n", mounts)).unwrap();
+    up(&host, "docker compose up -d --remove-orphans");
+    host.wait_for_agents(
+        COORDINATOR,
+        &["asia-1", "eu-west-1", "sa-east-1", "us-east-1"],
+    );
+
+    // Podman makes every new volume writable, but Docker copies the owner of the mount point.
+    let owners = format!("docker exec {COORDINATOR} stat -c %u /tokens/1 /tokens/4 /tokens/32");
+    assert_eq!(host.sh(&owners), "10001\n10001\n10001");
+}
+
 /// Before the `init` service existed, the coordinator created its own keys, and a script wrote plain
 /// agent tokens and the CA certificate to a volume that all agents mounted.
 #[test]
