@@ -1,9 +1,12 @@
 {{/* Parts that the pods of the coordinator, the agents and the init Job have in common. */}}
 
-{{/* Arguments: id (as for vigilmon.labels), values (the component's). */}}
+{{/*
+Pods have no version labels, so that a new chart version alone does not restart them.
+Arguments: id (as for vigilmon.labels), values (the component's).
+*/}}
 {{- define "vigilmon.podMetadata" -}}
 labels:
-  {{- merge (include "vigilmon.labels" .id | fromYaml) (.values.podLabels | default dict) | toYaml | nindent 2 }}
+  {{- merge (include "vigilmon.selectorLabels" .id | fromYaml) (.values.podLabels | default dict) | toYaml | nindent 2 }}
 {{- with .values.podAnnotations }}
 annotations:
   {{- toYaml . | nindent 2 }}

@@ -89,7 +89,7 @@ fn a_restored_backup_moves_to_postgresql_and_alerts_after_a_failover() {
     cluster.run(&(variable.clone() + &documented("sh", "secret generic postgres")));
     cluster.run(&(variable + &documented("sh", "vigilmon-coordinator copy")));
     // The same keys in the operator's own Secret, so this upgrade runs no Job.
-    cluster.run("cp -r vigilmon-keys own-keys");
+    cluster.run(&documented("sh", "cp -r"));
     cluster.run(&documented("sh", "--out own-keys"));
     values["existingSecret"] = json!("own-keys");
     values["coordinator"]["replicas"] = json!(2);

@@ -8,7 +8,7 @@ use vigilmon_tests::docs;
 use vigilmon_tests::process::Plan;
 
 use super::control_plane::ControlPlane;
-use super::{PAGE, container_port, deploy_directory, has_labels, items, name, text};
+use super::{PAGE, container_port, deploy_directory, documented, has_labels, items, name, text};
 use crate::images::podman::{finish, succeeded};
 
 /// One test, because starting the API server takes longer than most of these checks.
@@ -23,7 +23,7 @@ fn the_api_server_accepts_every_mode_and_option_at_the_restricted_level() {
     ingress_follows_the_public_url(&plane);
     monitoring_objects_contain_the_shared_files(&plane);
     unusual_names_give_valid_and_distinct_pods(&mut plane);
-    a_new_chart_version_changes_no_immutable_field(&plane);
+    the_first_step_of_an_upgrade_restarts_only_coordinators(&plane);
 }
 
 /// Shows that `validate` detects both kinds of mistake.
@@ -211,12 +211,32 @@ fn unusual_names_give_valid_and_distinct_pods(plane: &mut ControlPlane) {
     });
 }
 
-fn a_new_chart_version_changes_no_immutable_field(plane: &ControlPlane) {
+/// The API server also rejects the upgrade if it changes an immutable field.
+fn the_first_step_of_an_upgrade_restarts_only_coordinators(plane: &ControlPlane) {
+    let templates = |component: &str| {
+        let labels = format!("app.kubernetes.io/component={component}");
+        let output = "jsonpath={.items[*].spec.template}";
+        let list = format!("kubectl get statefulsets -A -l {labels} -o '{output}'");
+        run(plane, &list)
+    };
+    let (coordinators, agents) = (templates("coordinator"), templates("agent"));
+    assert!(agents.contains("vigilmon-agent:"), "{agents}");
+
+    let upgrade = documented("sh", "OLD_TAG")
+        .replace(
+            &format!("vigilmon {CHART} -n vigilmon"),
+            "1.0 vigilmon-99.0.0+test.tgz",
+        )
+        .replace("--wait", "--no-hooks");
     let script = format!(
         "helm package {CHART} --version 99.0.0+test --app-version 99.0.0
-         helm upgrade 1.0 vigilmon-99.0.0+test.tgz -f values.yaml --no-hooks"
+         OLD_TAG={}
+         {upgrade}",
+        env!("CARGO_PKG_VERSION")
     );
     run(plane, &script);
+    assert_ne!(templates("coordinator"), coordinators);
+    assert_eq!(templates("agent"), agents);
 }
 
 const CHART: &str = "deploy/helm/vigilmon";
