@@ -7,3 +7,4 @@ mod chart;
 mod images;
 mod monitoring;
 mod packages;
+mod scripts;

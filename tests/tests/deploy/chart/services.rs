@@ -1,10 +1,5 @@
 //! A substitute for kube-proxy: forwards connections to a Service to its ready pods, in turn.
 
-#![allow(
-    clippy::disallowed_methods,
-    reason = "tests have no supervisor for their tasks"
-)]
-
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex};

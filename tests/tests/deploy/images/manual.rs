@@ -1,7 +1,5 @@
 //! The `docker run` commands of the manual, as written.
 
-use std::time::Instant;
-
 use vigilmon_tests::target::Target;
 use vigilmon_tests::wait;
 
@@ -26,8 +24,6 @@ fn a_new_user_signs_in_adds_a_region_is_alerted_and_upgrades() {
     let (host, target) = (Host::start(), Target::start());
     let site = host.podman.expose(&target.url());
 
-    #[allow(clippy::disallowed_methods, reason = "the duration is only printed")]
-    let started = Instant::now();
     run(&host, &with_private_targets("Run"));
     let link = host.sh(&documented("Sign in"));
     assert!(link.starts_with("http://localhost:8440/"), "{link}");
@@ -37,10 +33,6 @@ fn a_new_user_signs_in_adds_a_region_is_alerted_and_upgrades() {
     });
     let dashboard = host.sign_in(&link);
     assert!(dashboard.contains(&site), "{dashboard}");
-    println!(
-        "from `docker run` to a working monitor: {:.1?}",
-        started.elapsed()
-    );
     let log = host.podman.logs("vigilmon");
     assert!(log.contains("vigilmon sign-in"), "{log}");
     assert!(host.is_healthy("vigilmon"));

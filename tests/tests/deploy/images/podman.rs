@@ -24,6 +24,8 @@ use vigilmon_tests::cli::Done;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
 
+use crate::scripts::write_script;
+
 /// The all-in-one image.
 pub(crate) const IMAGE: &str = "vigilmon";
 /// The agent image.
@@ -157,11 +159,7 @@ impl Podman {
 
     /// Writes an executable script to the `bin` subdirectory of [`Self::directory`].
     pub(super) fn install_script(&self, name: &str, script: &str) {
-        // If this process wrote the file, a concurrent fork could inherit it and make it "busy".
-        let install =
-            r#"mkdir -p bin && printf '#!/bin/sh\n%s\n' "$1" >"bin/$0" && chmod +x "bin/$0""#;
-        let plan = Plan::new("sh").args(["-c", install, name, script]);
-        succeeded(finish(plan.folder(self.directory()).command()));
+        write_script(&self.directory().join("bin").join(name), script);
     }
 
     /// Works around two problems of Podman 4's networks:

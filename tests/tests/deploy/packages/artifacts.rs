@@ -1,13 +1,15 @@
 //! Static checks of the artifacts, and the command line of `deploy/release`.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use tempfile::TempDir;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
+
+use crate::scripts::write_script;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -37,11 +39,6 @@ fn exits_with(code: i32, plan: Plan) -> String {
 
 fn shell(directory: &Path, script: &str) -> Plan {
     Plan::new("sh").args(["-ec", script]).folder(directory)
-}
-
-fn write_script(path: &Path, script: &str) {
-    fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 #[test]
