@@ -12,6 +12,10 @@ use crate::id::{IncidentId, MonitorId};
 use crate::incident::{Incident, Subject};
 use crate::time::Time;
 
+/// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
+/// time of its creation, the gap does not count as observed, which would report 100% uptime.
+const CREATION_MAX: Duration = Duration::from_secs(1);
+
 /// See the module.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct UptimeLog {
@@ -243,6 +247,17 @@ impl UptimeAt<'_> {
             .or(open)
             .into_iter()
             .for_each(|span| unjudged.add(span));
+        let creation = Span {
+            from: created,
+            to: created + CREATION_MAX,
+        };
+        let first = unjudged.within(creation).next();
+        if let Some(first) = first {
+            unjudged.add(Span {
+                from: created,
+                to: first.to,
+            });
+        }
         let mut down = Spans::default();
         let outages = past.into_iter().flat_map(|past| &past.outages);
         outages.for_each(|(&(from, _), to)| {

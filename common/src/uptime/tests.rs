@@ -147,6 +147,25 @@ fn what_was_never_judged_has_no_figure_from_the_first_second_on() {
 }
 
 #[test]
+fn the_time_between_creation_and_the_first_status_is_not_observed() {
+    let figure = |unknown_after: Duration| {
+        let mut log = UptimeLog::default();
+        let nothing = HashMap::new();
+        log.marked(&log.marks(&nothing, at(0)), &nothing, at(0));
+        let span = Span {
+            from: at(0),
+            to: at(20),
+        };
+        let judged = Judged::NotSince(at(7) + unknown_after);
+        let [uptime] = log.at(at(20)).of(ID, at(7), judged, [span]);
+        uptime.uptime()
+    };
+    assert_eq!(figure(Duration::from_millis(2)), None);
+    assert_eq!(figure(Duration::from_millis(900)), None);
+    assert!(figure(secs(5)).is_some(), "it was up for five seconds");
+}
+
+#[test]
 fn thousands_that_are_paused_are_marked_once() {
     let id = |n: u16| {
         let mut bytes = [0; 16];
