@@ -53,7 +53,7 @@ fn main() -> ExitCode {
     }
     let run = |runtime: Runtime| runtime.block_on(run(&flags, &around, plan, &logs));
     match runtime.and_then(run) {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(error) => {
             error!(error = format!("{error:#}"), "agent failed");
             ExitCode::FAILURE
@@ -68,7 +68,12 @@ async fn ask(plan: &Plan) -> anyhow::Result<()> {
     http::ask(listen).await
 }
 
-async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> anyhow::Result<()> {
+async fn run(
+    flags: &Flags,
+    around: &Surroundings,
+    plan: Plan,
+    logs: &Logs,
+) -> anyhow::Result<ExitCode> {
     let supervisor = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&supervisor);
     let mut hangups = Hangups::listen()?;
@@ -104,12 +109,12 @@ async fn run(flags: &Flags, around: &Surroundings, plan: Plan, logs: &Logs) -> a
     };
     service::stopping();
     agent.stop().await;
-    anyhow::ensure!(
-        left.is_none(),
-        "the coordinator instructed this agent not to reconnect"
-    );
+    if left.is_some() {
+        // The cause and the fix have been logged.
+        return Ok(ExitCode::FAILURE);
+    }
     anyhow::ensure!(!supervisor.has_failed(), "a task failed");
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Reads everything again and takes what may change while it runs; if anything is wrong, all stays

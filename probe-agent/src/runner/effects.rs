@@ -1,6 +1,6 @@
 //! What the session wants done.
 
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::schedule::{self, Ask, Assignment, Target};
 use vigilmon_common::session::agent::{self, Change, Effect, RunNow, What};
@@ -28,6 +28,10 @@ impl<P: Probe> Runner<P> {
     fn perform(&mut self, effect: Effect) {
         match effect {
             Effect::Connect => self.connect(),
+            Effect::Disconnect if self.is_leaving() => {
+                self.connection = None;
+                self.backfill = None;
+            }
             Effect::Disconnect => self.lost(Cause::Connection, "the agent closed the session"),
             Effect::Send(message) => self.send(message),
             Effect::Apply(change) => self.put_in_force(change),
@@ -125,8 +129,8 @@ impl<P: Probe> Runner<P> {
         self.schedule(schedule::Input::Assign(upserts));
         if let Some(position) = change.position {
             self.session(agent::Input::Applied { position, rejects });
-        } else {
-            warn!("monitor assignments expired, all checks stopped");
+        } else if !self.is_leaving() {
+            warn!("monitor assignments expired or were withdrawn, all checks stopped");
         }
     }
 
@@ -147,11 +151,22 @@ impl<P: Probe> Runner<P> {
         }));
     }
 
+    /// Whether the current effects end with [`Effect::Stop`], which logs their common cause.
+    fn is_leaving(&self) -> bool {
+        matches!(self.wanted.back(), Some(Effect::Stop(_)))
+    }
+
     fn leave(&mut self, why: Leave) {
         match why {
             Leave::Drain => info!("coordinator is draining"),
-            Leave::Replaced => warn!("replaced by a newer process of the same agent"),
-            Leave::Revoked => warn!("the agent token was revoked"),
+            Leave::Replaced => error!(
+                "replaced by a newer process of the same agent; if both should run, give each a \
+                 unique --name"
+            ),
+            Leave::Revoked => error!(
+                "this agent or its token was revoked; to reconnect, start it with a new token from \
+                 `vigilmon agent token add --join`"
+            ),
         }
         self.status.send_modify(|status| status.left = Some(why));
     }

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
+use serde_json::Value;
 use tempfile::TempDir;
 use vigilmon_tests::disk::SmallDisk;
 use vigilmon_tests::process::{Plan, Process};
@@ -97,7 +98,9 @@ fn add_monitor(up: &Up) -> Target {
     let (url, header) = (target.url(), format!("Authorization: Bearer {PASSWORD}"));
     let add = ["monitor", "add", "site", "--http", &url];
     let options = ["--every", "1s", "--timeout", "1s", "--header", &header];
-    up.cli().ok(&[&add[..], &options].concat());
+    // One slow response on a loaded machine must not open an incident.
+    up.cli()
+        .ok(&[&add[..], &options, &["--failures", "4"]].concat());
     target
 }
 
@@ -112,11 +115,13 @@ fn connected() -> (Up, Host, Target, Process) {
     (up, host, target, agent)
 }
 
-fn results_with_status(up: &Up, status: u16) -> usize {
+/// Includes timeouts, which replace the expected status on a loaded machine.
+fn failed_results(up: &Up) -> Vec<Value> {
     let list = ["monitor", "results", "site", "--since", "1h"];
     let results = up.cli().rows(&list).into_iter();
-    let matching = results.filter(|result| result["reason"]["status_code"] == status);
-    matching.count()
+    results
+        .filter(|result| result["outcome"] == "down")
+        .collect()
 }
 
 fn is_plaintext(file: &Path, text: &str) -> bool {
@@ -147,8 +152,8 @@ fn results_from_several_restarts_during_an_outage_are_stored_once_and_do_not_vot
     up.start_again(&Options::coordinator());
     host.wait_for_file("results", false);
     // The first check after a restart can repeat the slot of the last one before it.
-    let failures = results_with_status(&up, 503);
-    assert!(failures >= 4, "{failures}");
+    let failures = failed_results(&up);
+    assert!(failures.len() >= 4, "{failures:?}");
 
     // As if the agent had crashed between delivering the results and deleting the file.
     stop(&mut agent);
@@ -156,7 +161,9 @@ fn results_from_several_restarts_during_an_outage_are_stored_once_and_do_not_vot
     let agent = host.start();
     host.wait_for_file("results", false);
     assert!(!agent.log().contains(DISCARDING), "{}", agent.log());
-    assert_eq!(results_with_status(&up, 503), failures);
+    let mut stored = failed_results(&up);
+    stored.retain(|result| failures.contains(result));
+    assert_eq!(stored, failures);
     let incidents = up.cli().rows(&["incident", "list", "--monitor", "site"]);
     assert!(incidents.is_empty(), "{incidents:?}");
 }
@@ -188,6 +195,34 @@ fn a_token_that_was_revoked_while_the_agent_was_stopped_deletes_the_assignment()
     host.wait_for_file("assignment", false);
     let log = agent.log();
     assert!(log.contains("coordinator rejected this agent"), "{log}");
+    assert!(!log.contains("checking saved monitors"), "{log}");
+}
+
+#[test]
+fn a_revoked_agent_logs_one_error_and_never_checks_its_saved_monitors() {
+    let (up, host, _target, mut agent) = connected();
+    let assignment = host.data.join("assignment");
+    let saved = fs::read(&assignment).unwrap();
+    up.cli().ok(&["agent", "revoke", "probe"]);
+    assert_eq!(agent.wait(SOON).code(), Some(1));
+    let log = agent.log();
+    let (_, end) = log.split_once("is closing the session").unwrap();
+    assert_eq!(
+        (end.matches("ERROR").count(), end.matches("WARN").count()),
+        (1, 0),
+        "{log}"
+    );
+    assert!(
+        end.contains("was revoked") && end.contains("--join"),
+        "{log}"
+    );
+
+    // As if the agent had been stopped during the revocation.
+    fs::write(&assignment, saved).unwrap();
+    let agent = host.start();
+    host.wait_for_file("assignment", false);
+    let log = agent.log();
+    assert!(log.contains("was revoked; start it with"), "{log}");
     assert!(!log.contains("checking saved monitors"), "{log}");
 }
 

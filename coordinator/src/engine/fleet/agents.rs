@@ -34,7 +34,7 @@ impl Fleet {
         if revoked {
             return Err(CommandError::Refused {
                 message: "the agent's token was revoked".to_owned(),
-                hint: "create a new token with `vigilmon agent token add`".to_owned(),
+                hint: "create a new token with `vigilmon agent token add --join`".to_owned(),
             }
             .into());
         }

@@ -141,7 +141,13 @@ impl Session {
         admitted.map_err(|r| refused(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let assignment = service.engine.connect(arrival, to_session).await;
-        let assignment = assignment.map_err(error::status)?;
+        let assignment = assignment.map_err(|failure| match failure {
+            // The agent or its token was revoked. Agents log only the message, not the hint.
+            CommandError::Refused { message, hint } => {
+                error::denied(format!("{message}; {hint}"), "")
+            }
+            other => error::status(other),
+        })?;
         {
             let directory = service.engine.directory().read();
             let is_registered = |agent| directory.agents().contains_key(&agent);
