@@ -158,7 +158,7 @@ impl Client {
                     let message = format!("the server at {endpoint} does not use TLS");
                     Failure::new(exit::UNREACHABLE, message, PLAIN_REMEDY)
                 }
-                None => Failure::unreachable(endpoint, &cause(&error)),
+                None => Failure::unreachable(endpoint, &cause(&error), context.start_hint),
             })?;
         Ok(Self {
             channel,

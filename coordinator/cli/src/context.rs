@@ -16,6 +16,9 @@ const HERE: &str = "./vigilmon-data/context.toml";
 const IN_HOME: &str = ".config/vigilmon/context.toml";
 /// The context of a server that was installed as a package or runs in a container.
 pub(crate) const SYSTEM: &str = "/var/lib/vigilmon/context.toml";
+/// With the system context, `vigilmon up` would create a second installation.
+const START_SYSTEM: &str = "run `sudo systemctl start vigilmon-coordinator` or start the container";
+const START_OWN: &str = "run `vigilmon up`";
 /// Over the flags that every command has.
 pub(crate) const GLOBAL: &str = "Global options (also read from variables such as VIGILMON_TOKEN)";
 /// Longest context file, in bytes.
@@ -92,6 +95,8 @@ pub(crate) struct Context {
     pub(crate) token: String,
     /// The project.
     pub(crate) project: String,
+    /// How to start the coordinator, for hints.
+    pub(crate) start_hint: &'static str,
 }
 
 #[derive(Default, Deserialize)]
@@ -120,8 +125,9 @@ impl Context {
 impl ContextFlags {
     /// Works out the context.
     pub(crate) fn resolve(&self) -> Result<Context, Failure> {
-        let file = match self.find()? {
-            Some(path) => read(&path)?,
+        let path = self.find()?;
+        let file = match &path {
+            Some(path) => read(path)?,
             None if self.is_complete() => File::default(),
             None => return Err(self.nowhere()),
         };
@@ -160,6 +166,16 @@ impl ContextFlags {
                 None => file.token.ok_or_else(|| missing("token"))?,
             },
             project,
+            start_hint: path.as_deref().map_or(START_OWN, start_hint),
+        })
+    }
+
+    /// Whether the specified context file is missing from an existing directory, as it is until a
+    /// server has started for the first time.
+    pub(crate) fn awaits_file(&self) -> bool {
+        self.context.as_deref().is_some_and(|path| {
+            let directory = path.with_file_name(".");
+            matches!(path.try_exists(), Ok(false)) && directory.is_dir()
         })
     }
 
@@ -176,7 +192,10 @@ impl ContextFlags {
                 false => Err(Failure::new(
                     exit::UNREACHABLE,
                     format!("the context file {} does not exist", path.display()),
-                    "run `vigilmon up` first, or specify another file with --context",
+                    format!(
+                        "{}, or specify another file with --context",
+                        start_hint(path)
+                    ),
                 )),
             };
         }
@@ -193,8 +212,21 @@ impl ContextFlags {
             "no context file found (tried --context, $VIGILMON_CONTEXT, {HERE}, ~/{IN_HOME} \
              and {SYSTEM})"
         );
-        let hint = "run `vigilmon up`, or specify --endpoint, --token and --ca";
+        let is_installed = Path::new(SYSTEM).parent().is_some_and(Path::is_dir);
+        let start = if is_installed {
+            START_SYSTEM
+        } else {
+            START_OWN
+        };
+        let hint = format!("{start}, or specify --endpoint, --token and --ca");
         Failure::new(exit::UNREACHABLE, message, hint)
+    }
+}
+
+fn start_hint(context_file: &Path) -> &'static str {
+    match context_file == Path::new(SYSTEM) {
+        true => START_SYSTEM,
+        false => START_OWN,
     }
 }
 
@@ -322,5 +354,12 @@ mod tests {
         assert!(!format!("{lines:?}").contains("hunter"), "{lines:?}");
         fs::write(&path, "\"tag\"\r\n").unwrap();
         assert_eq!(header_value("--header", &at).unwrap(), "\"tag\"");
+    }
+
+    #[test]
+    fn the_system_context_does_not_suggest_a_second_installation() {
+        let hint = |path: &str| Failure::unreachable("", "", start_hint(Path::new(path))).hint;
+        assert!(hint(SYSTEM).contains("systemctl") && !hint(SYSTEM).contains("vigilmon up"));
+        assert!(hint(HERE).contains("vigilmon up"));
     }
 }

@@ -56,11 +56,11 @@ impl Failure {
     }
 
     /// The coordinator at `endpoint` does not answer.
-    pub(crate) fn unreachable(endpoint: &str, why: &str) -> Self {
+    pub(crate) fn unreachable(endpoint: &str, why: &str, start_hint: &str) -> Self {
         let hint = if why.contains("certificate") {
-            "specify the coordinator's CA certificate (DATA/ca.pem) with --ca"
+            "specify the coordinator's CA certificate (DATA/ca.pem) with --ca".to_owned()
         } else {
-            "start it with `vigilmon up`, or specify its address with --endpoint"
+            format!("{start_hint}, or specify the coordinator's address with --endpoint")
         };
         let message = format!("cannot reach the coordinator at {endpoint} ({why})");
         Self::new(exit::UNREACHABLE, message, hint)

@@ -376,3 +376,29 @@ fn an_unreadable_system_context_suggests_sudo() {
     fs::write(path("vigilmon-data/context.toml"), "project = \"own\"").unwrap();
     assert_contains(&list(&[]), &["project `own` does not exist"]);
 }
+
+#[test]
+fn only_sign_in_waits_for_a_server_that_is_starting() {
+    let container = Container::new();
+    fs::create_dir(container.folder.path().join("vigilmon")).unwrap();
+    let context = "--context /var/lib/vigilmon/context.toml";
+    // The context file is missing before the first start, and the port is closed before the second.
+    for cause in ["does not exist", "cannot reach"] {
+        let error = stderr(&container.exec(&format!("{context} monitor list")));
+        assert_contains(&error, &[cause, "systemctl start"]);
+        assert!(!error.contains("waiting"), "{error}");
+        let log = container.folder.path().join(cause);
+        let mut sign_in = container
+            .plan(&[], &format!("{context} sign-in"))
+            .start(&log);
+        wait::until_true("sign-in waits", SOON, || sign_in.log().contains("waiting"));
+        // While it is suspended, a slow start cannot use up its attempts.
+        sign_in.signal(Signal::STOP);
+        let mut server = ready(container.plan(&[], "up").start(&log.with_extension("up")));
+        sign_in.signal(Signal::CONT);
+        assert!(sign_in.wait(SOON).success(), "{}", sign_in.log());
+        assert_contains(&sign_in.log(), &["/sign-in/"]);
+        assert_eq!(sign_in.log().matches("waiting").count(), 1);
+        server.kill();
+    }
+}

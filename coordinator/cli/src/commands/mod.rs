@@ -137,12 +137,14 @@ pub(crate) fn run(
             Command::Apply(args) => return configuration::apply(args, context, format).await,
             Command::Diff(args) => return configuration::diff(args, context, format).await,
             Command::Export(args) => return configuration::export(args, context, format).await,
+            Command::SignIn(args) => return sign_in::run(args, context, format).await,
             Command::Doctor => return Ok(doctor::run(context, format).await),
             _ => {}
         }
         let client = Client::connect(&context.resolve()?).await?;
         match command {
             Command::Up(_)
+            | Command::SignIn(_)
             | Command::Apply(_)
             | Command::Diff(_)
             | Command::Export(_)
@@ -169,7 +171,6 @@ pub(crate) fn run(
             Command::Watch(args) => watch::run(args, &client, format).await,
             Command::Audit(args) => audit::run(args, &client, format).await,
             Command::Demo(command) => demo::run(command, &client, format).await,
-            Command::SignIn(args) => sign_in::run(args, &client, format).await,
         }
     })
 }

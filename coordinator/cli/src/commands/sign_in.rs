@@ -1,15 +1,23 @@
 //! `vigilmon sign-in`
 
+use std::time::Duration;
+
 use clap::Args;
 use serde_json::json;
 use url::{Host, Position, Url};
+use vigilmon_common::join_token::is_local_only;
 use vigilmon_common::text;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
+use crate::context::ContextFlags;
 use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
+
+/// This command is often pasted together with the one that starts the server.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Print a single-use dashboard sign-in link, valid for 10 minutes
 #[derive(Args, Debug)]
@@ -24,17 +32,13 @@ pub(crate) struct SignInArgs {
 }
 
 /// Does it; the exit code.
-pub(crate) async fn run(args: &SignInArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+pub(crate) async fn run(
+    args: &SignInArgs,
+    context: &ContextFlags,
+    format: Format,
+) -> Result<u8, Failure> {
     let address = args.url.as_deref().map(parse_address).transpose()?;
-    let request = v1::CreateSignInLinkRequest {
-        project: client.project.clone(),
-        read_only: args.read_only,
-    };
-    let made = client
-        .sign_in()
-        .create_sign_in_link(request)
-        .await?
-        .into_inner();
+    let made = create_link(context, args.read_only).await?;
     let (link, hint) = link_at(&made.url, address.as_ref());
     let value = json!({
         "url": link,
@@ -50,6 +54,54 @@ pub(crate) async fn run(args: &SignInArgs, client: &Client, format: Format) -> R
         output::note(hint);
     }
     Ok(exit::DONE)
+}
+
+/// Retries while a local server may be starting.
+async fn create_link(
+    flags: &ContextFlags,
+    read_only: bool,
+) -> Result<v1::CreateSignInLinkResponse, Failure> {
+    let mut timeout = std::pin::pin!(tokio::time::sleep(STARTUP_TIMEOUT));
+    let (mut is_waiting, mut is_last) = (false, false);
+    loop {
+        match attempt(flags, read_only).await {
+            Ok(link) => return Ok(link),
+            Err((failure, true)) if failure.code == exit::UNREACHABLE && !is_last => {}
+            Err((failure, _)) => return Err(failure),
+        }
+        if !is_waiting {
+            output::note("waiting for the server to start");
+            is_waiting = true;
+        }
+        tokio::select! {
+            () = &mut timeout => is_last = true,
+            () = tokio::time::sleep(RETRY_INTERVAL) => {}
+        }
+    }
+}
+
+/// The error includes whether a starting server could be its cause.
+async fn attempt(
+    flags: &ContextFlags,
+    read_only: bool,
+) -> Result<v1::CreateSignInLinkResponse, (Failure, bool)> {
+    // Evaluated first, because the file may appear at any moment.
+    let awaits_file = flags.awaits_file();
+    let context = flags.resolve().map_err(|failure| (failure, awaits_file))?;
+    let is_local = Url::parse(&context.endpoint).is_ok_and(|url| is_local_only(&url));
+    let client = Client::connect(&context).await.map_err(|failure| {
+        // A TLS or certificate error has another hint, and waiting does not fix it.
+        let is_stopped = failure.hint.starts_with(context.start_hint);
+        (failure, is_local && is_stopped)
+    })?;
+    let request = v1::CreateSignInLinkRequest {
+        project: client.project.clone(),
+        read_only,
+    };
+    let link = client.sign_in().create_sign_in_link(request).await;
+    Ok(link
+        .map_err(|status| (status.into(), is_local))?
+        .into_inner())
 }
 
 /// Parses `--url`. The scheme defaults to `http`.
