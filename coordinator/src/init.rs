@@ -36,6 +36,10 @@ type Entries = BTreeMap<String, Secret>;
 /// The arguments of `vigilmon-coordinator init`.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("destination").required(true).args(["out", "kubernetes_secret"])))]
+#[command(
+    override_usage = "vigilmon-coordinator init [OPTIONS] --out <DIR>\n       \
+    vigilmon-coordinator init [OPTIONS] --kubernetes-secret <NAME>"
+)]
 pub struct InitArgs {
     /// Regions to create a join token for, each as REGION.token
     #[arg(long, value_name = "A,B,C", value_delimiter = ',')]
@@ -170,16 +174,6 @@ impl Init<'_> {
                 joined(addresses),
                 joined(&self.addresses),
                 destination.delete_command(name),
-            ));
-        }
-        let is_new = |region| {
-            let file = provision::file_name(region);
-            plan.create.iter().any(|(name, _)| *name == file)
-        };
-        if self.regions.iter().any(is_new) && self.addresses.iter().all(join_token::is_local_only) {
-            warnings.push(format!(
-                "agents on other hosts or in other containers cannot connect to {}",
-                joined(&self.addresses)
             ));
         }
         Report { summary, warnings }

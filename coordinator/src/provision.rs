@@ -92,12 +92,12 @@ impl TokenFile {
             Ok(Credential::Agent(secret)) if is_complete(secret.expose(), AGENT_PREFIX) => {
                 return valid(secret.expose(), TokenKind::Agent(region));
             }
-            Ok(Credential::Agent(_)) | Err(InvalidCredential::Unrecognized) => {
-                let expected = format!("a join token ({}…) or an agent token", join_token::PREFIX);
-                return Err(missing(&expected, AGENT_PREFIX));
-            }
             Err(InvalidCredential::Join(error)) => {
                 return Err(problem(error.to_string(), RECREATE));
+            }
+            Ok(Credential::Agent(_)) | Err(_) => {
+                let expected = format!("a join token ({}…) or an agent token", join_token::PREFIX);
+                return Err(missing(&expected, AGENT_PREFIX));
             }
         };
         if *join.region() != region {

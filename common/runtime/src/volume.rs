@@ -11,6 +11,9 @@ use rustix::fs::{Access, StatVfsMountFlags};
 use rustix::process::{getegid, geteuid, getgroups};
 use vigilmon_common::shell::shell_word;
 
+/// On the host, the path in the command may be the data of another installation.
+const IN_CONTAINER: &str = "for a container, apply it to the mounted host path, or use --user";
+
 /// Checks that this process can create files in a directory.
 ///
 /// # Errors
@@ -73,8 +76,8 @@ fn explain(directory: &Path, error: &io::Error, flag: &str) -> String {
                 chown
             };
             format!(
-                "permission denied for UID {uid}{detail}; run `{fix}`, or in Kubernetes set \
-                 securityContext.fsGroup to {gid}"
+                "permission denied for UID {uid}{detail}; run `{fix}` ({IN_CONTAINER}), or in \
+                 Kubernetes set securityContext.fsGroup to {gid}"
             )
         }),
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
@@ -98,8 +101,8 @@ pub fn explain_unreadable(path: &Path, error: &io::Error) -> String {
     let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
     let flag = if path.is_dir() { " -R" } else { "" };
     format!(
-        "permission denied for UID {uid}{}; run `chown{flag} {uid}:{gid} {}`, or in Kubernetes set \
-         securityContext.fsGroup to {gid}",
+        "permission denied for UID {uid}{}; run `chown{flag} {uid}:{gid} {}` ({IN_CONTAINER}), or in \
+         Kubernetes set securityContext.fsGroup to {gid}",
         ownership(path),
         shell_word(&path.to_string_lossy())
     )

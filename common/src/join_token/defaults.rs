@@ -67,7 +67,10 @@ impl Reachability {
                 || url.domain().is_some_and(|name| !name.contains('.'))
         };
         let are_local = addresses.iter().all(is_local_only);
-        if self.listens_on_loopback() {
+        if are_local && !are_defaults {
+            // The operator chose them for an agent on this host.
+            None
+        } else if self.listens_on_loopback() {
             let then = match are_local {
                 true => " and create another token",
                 false => "",
@@ -196,5 +199,13 @@ mod tests {
     fn a_private_address_that_the_operator_chose_causes_no_warning() {
         let chosen = [parse_address("10.0.0.5", 8441).unwrap()];
         assert_eq!(coordinator("0.0.0.0:8441").warning(&chosen, false), None);
+    }
+
+    #[test]
+    fn a_loopback_address_that_the_operator_chose_causes_no_warning() {
+        let chosen = [parse_address("127.0.0.1", 8441).unwrap()];
+        for listen in ["127.0.0.1:8441", "0.0.0.0:8441"] {
+            assert_eq!(coordinator(listen).warning(&chosen, false), None);
+        }
     }
 }

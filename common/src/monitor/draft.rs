@@ -164,7 +164,7 @@ impl MonitorDraft {
         let Some(given) = &self.regions else {
             let all = known.regions.unwrap_or_default().to_vec();
             if all.is_empty() {
-                let remedy = "create one with `vigilmon agent token add --region R`";
+                let remedy = "create one with `vigilmon agent token add --region R --join`";
                 problems.add_dangling("regions", "no regions exist yet", remedy);
             }
             return sorted(all);

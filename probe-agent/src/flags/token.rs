@@ -1,13 +1,14 @@
 //! Finds and reads the token, which is either an agent token or a join token.
 
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 use vigilmon_common::join_token::Credential;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::contains_token;
 use vigilmon_common::text;
-use vigilmon_runtime::files;
 use vigilmon_runtime::settings::Given;
+use vigilmon_runtime::{files, volume};
 
 /// The variable that contains the token itself.
 pub(super) const VARIABLE: &str = "VIGILMON_AGENT_TOKEN";
@@ -21,12 +22,16 @@ pub(super) fn read(
     problems: &mut Problems,
 ) -> Option<Credential> {
     let flag = flag.map(|path| Given::flag("--token-file", path.clone()));
-    let given = match (flag, variable, file) {
-        (Some(path), _, _) | (None, None, Some(path)) => read_file(path, problems)?,
-        (None, Some(token), _) => Given::flag(VARIABLE, token.to_owned()),
+    let (given, source) = match (flag, variable, file) {
+        (Some(path), _, _) | (None, None, Some(path)) => {
+            let source = format!(" in {}", describe(&path.value));
+            (read_file(path, problems)?, source)
+        }
+        (None, Some(token), _) => (Given::flag(VARIABLE, token.to_owned()), String::new()),
         (None, None, None) => {
             let remedy = format!(
-                "{CREATE}, and put it in this variable or in a file specified with --token-file"
+                "{CREATE}, and put it in this variable (not VIGILMON_TOKEN) or in a file \
+                 specified with --token-file"
             );
             problems.add(
                 VARIABLE,
@@ -37,7 +42,7 @@ pub(super) fn read(
         }
     };
     Credential::parse(&given.value)
-        .map_err(|error| problems.add(given.place, error.to_string(), error.remedy()))
+        .map_err(|error| problems.add(given.place, format!("{error}{source}"), error.remedy()))
         .ok()
 }
 
@@ -46,7 +51,7 @@ fn read_file(path: Given<PathBuf>, problems: &mut Problems) -> Option<Given<Stri
     // Not `files::value`, because a join token may be wrapped over several lines.
     match files::text(&path, files::VALUE_MAX) {
         Ok(value) if text::value(&value) == Err(text::InvalidValue::Empty) => {
-            let message = format!("{} is empty", path.display());
+            let message = format!("{} is empty", describe(&path));
             problems.add(place, message, format!("put a token in it; {CREATE}"));
         }
         Ok(value) => return Some(Given { value, place }),
@@ -54,11 +59,24 @@ fn read_file(path: Given<PathBuf>, problems: &mut Problems) -> Option<Given<Stri
             let remedy = format!("specify a file, or set {VARIABLE} to the token instead");
             problems.add(place, "found a token instead of a file name", remedy);
         }
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            let message = format!("cannot read {}", path.display());
+            problems.add(place, message, volume::explain_unreadable(&path, &error));
+        }
         Err(error) => {
-            let message = format!("cannot read {}: {error}", path.display());
+            let message = format!("cannot read {}: {error}", describe(&path));
             let remedy = format!("specify a readable file that contains a token; {CREATE}");
             problems.add(place, message, remedy);
         }
     }
     None
+}
+
+/// systemd passes a copy of the file that the user must fix.
+fn describe(path: &Path) -> String {
+    let origin = match path.starts_with("/run/credentials") {
+        true => " (a copy of the unit's LoadCredential= file, normally /etc/vigilmon/agent.token)",
+        false => "",
+    };
+    format!("{}{origin}", path.display())
 }

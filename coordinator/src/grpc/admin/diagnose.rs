@@ -262,8 +262,9 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
         let text = format!("{name} cannot check {denied}: the address is not allowed");
         found.push(warn(
             text,
-            "allow the network on the agent with --allow-net CIDR, or set \
-             VIGILMON_ALLOW_NET=private for all private networks",
+            "allow the network on the agent with --allow-net CIDR, VIGILMON_ALLOW_NET or \
+             `[addresses] allow`; the value `private` covers all private networks, but not \
+             loopback or link-local addresses",
         ));
     }
     let others = agent.rejected.len() - denied;

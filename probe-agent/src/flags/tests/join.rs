@@ -91,6 +91,23 @@ fn a_missing_or_damaged_token_is_the_only_problem_and_is_not_shown() {
 }
 
 #[test]
+fn a_problem_with_a_token_file_gives_the_file_to_fix() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, &sample(None)[..100]).unwrap();
+    let path = file.path().to_str().unwrap();
+    for (path, expected) in [
+        (path, format!("truncated in {path}")),
+        (
+            "/run/credentials/missing.service/agent.token",
+            "LoadCredential=".to_owned(),
+        ),
+    ] {
+        let problem = only_problem(&[&format!("--token-file={path}")], &Surroundings::default());
+        assert!(problem.message.contains(&expected), "{problem}");
+    }
+}
+
+#[test]
 fn a_region_or_name_that_the_token_does_not_permit_is_a_configuration_error() {
     let around = token(&sample(Some("eu-1")));
     let region = only_problem(&["--region=us-east"], &around);
