@@ -65,9 +65,24 @@ fn the_images_are_small_labeled_and_not_writable_by_their_user() {
     let size = host
         .podman
         .ok(&["image", "inspect", "--format", "{{.Size}}", AGENT_IMAGE]);
-    let binary = fs::metadata(programs::vigilmon("vigilmon-agent")).unwrap();
-    let base = size.parse::<u64>().unwrap() - binary.len();
+    let binary = host.sh(&format!(
+        "docker run --rm --entrypoint stat {AGENT_IMAGE} -c %s /usr/local/bin/vigilmon-agent"
+    ));
+    let binary: u64 = binary.parse().unwrap();
+    let unstripped = fs::metadata(programs::vigilmon("vigilmon-agent")).unwrap();
+    assert!(binary < unstripped.len());
+    let base = size.parse::<u64>().unwrap() - binary;
     assert!(base < MAX_BASE_BYTES, "{base} bytes apart from the binary");
+}
+
+#[test]
+fn the_entrypoint_runs_the_commands_of_the_coordinator() {
+    let host = Host::start();
+    for command in ["init", "restore", "copy"] {
+        let help = host.sh(&format!("docker run --rm {IMAGE} {command} --help"));
+        let usage = format!("Usage: vigilmon-coordinator {command}");
+        assert!(help.contains(&usage), "{help}");
+    }
 }
 
 #[test]

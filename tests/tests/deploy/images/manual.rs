@@ -53,6 +53,9 @@ fn a_new_user_signs_in_adds_a_region_is_alerted_and_upgrades() {
         &host,
         &with_private_targets("Run").replace(" -d ", " -d -t "),
     );
+    let old_agent = host.podman.inspect("vigilmon-eu", "{{.Id}}");
+    host.sh(&with_private_targets("Upgrade an agent"));
+    assert_ne!(host.podman.inspect("vigilmon-eu", "{{.Id}}"), old_agent);
     host.wait_for_agents("vigilmon", &["eu-1", "local-1"]);
     assert_eq!(
         host.column("vigilmon", "monitor list", "name"),
@@ -63,6 +66,11 @@ fn a_new_user_signs_in_adds_a_region_is_alerted_and_upgrades() {
         host.podman.ok(&["stop", "--time", "60", container]);
         assert_eq!(host.podman.inspect(container, "{{.State.ExitCode}}"), "0");
     }
+    // The token of a stopped container cannot be read, so the container must be kept.
+    let upgrade = finish(host.script(&documented("Upgrade an agent")).command());
+    assert_ne!(upgrade.code, 0);
+    assert_eq!(host.podman.containers().len(), 2);
+
     host.assert_no_secrets_in_logs();
     host.sh(&documented("Remove"));
     assert_eq!(host.sh("docker ps -aq; docker volume ls -q"), "");
