@@ -4,6 +4,27 @@ values.schema.json checks keys and types. Formats that need an explanation are c
 the schema's error would only quote a regular expression.
 */}}
 
+{{- define "vigilmon.commonConflicts" -}}
+{{- $secrets := dict
+  "existingSecret" .Values.existingSecret
+  "ingress.tlsSecret" .Values.ingress.tlsSecret
+  "postgres.existingSecret" .Values.postgres.existingSecret
+  "smtp.existingSecret" .Values.smtp.existingSecret
+}}
+{{- range $index, $entry := include "vigilmon.regions" . | fromJsonArray }}
+{{- $_ := set $secrets (printf "agents.regions[%d].existingSecret" $index) .existingSecret }}
+{{- end }}
+{{- /* An invalid name may be the secret itself, so it is not printed. */}}
+{{- range $path, $name := $secrets }}
+{{- if and $name (or (gt (len $name) 253) (not (regexMatch "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$" $name))) }}
+{{ $path }} is not a valid Secret name. Store the value in a Secret, and specify the name of that Secret, in lowercase letters, digits, hyphens and dots.
+{{- end }}
+{{- end }}
+{{- range $key, $_ := pick .Values.ingress "host" "hosts" }}
+ingress.{{ $key }} is not a value of this chart. The Ingress uses the host of coordinator.publicUrl, and ingress.extraHosts for status pages.
+{{- end }}
+{{- end -}}
+
 {{- define "vigilmon.coordinatorConflicts" -}}
 {{- $values := .Values.coordinator -}}
 {{- if and (gt (int $values.replicas) 1) (not .Values.postgres.existingSecret) }}
@@ -114,6 +135,16 @@ The region admin cannot have a generated token, because admin.token contains the
 {{ $.path }}.image.repository contains a tag or digest. Move it to {{ $.path }}.image.tag, as TAG or TAG@DIGEST.
 {{- end }}
 {{- end }}
+{{- with .values.persistence }}
+{{- if not (regexMatch `^[0-9]+(\.[0-9]+)?[MGTP]i?$` .size) }}
+{{ $.path }}.persistence.size is {{ quote .size }}, which is not a valid size. Use a number with the unit Mi, Gi or Ti, such as 10Gi.
+{{- end }}
+{{- end }}
+{{- range join "," (.values.allowNet | default list) | splitList "," }}
+{{- if not (regexMatch (include "vigilmon.networkPattern" .) .) }}
+{{ $.path }}.allowNet contains {{ quote . }}, which is not a network. Use private, an IP address or a CIDR range such as 10.0.0.0/8.
+{{- end }}
+{{- end }}
 {{- $own := list }}
 {{- range fromYamlArray .env }}{{ $own = append $own .name }}{{ end }}
 {{- range .values.extraEnv }}
@@ -134,4 +165,12 @@ The region admin cannot have a generated token, because admin.token contains the
 {{- range $label, $_ := pick (.values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "vigilmon-region" }}
 {{ $.path }}.podLabels contains {{ $label }}, which the chart uses to select pods. Remove it.
 {{- end }}
+{{- end -}}
+
+{{/* Matches an entry of VIGILMON_ALLOW_NET. Like the daemons, it ignores case, spaces and quotes. */}}
+{{- define "vigilmon.networkPattern" -}}
+{{- $byte := "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])" -}}
+{{- $v4 := printf `%[1]s(\.%[1]s){3}` $byte -}}
+{{- $v6 := printf "((%[1]s:){6}(%[1]s:%[1]s|%[2]s)|(%[1]s(:%[1]s){0,6})?::((%[1]s:){0,6}(%[1]s|%[2]s))?)" "[0-9a-f]{1,4}" $v4 -}}
+{{- printf `^(?i)[\s"']*(private|%s(/(3[0-2]|[12]?[0-9]))?|%s(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)?[\s"']*$` $v4 $v6 -}}
 {{- end -}}

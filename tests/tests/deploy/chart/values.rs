@@ -70,6 +70,36 @@ fn invalid_urls_images_and_region_names_are_explained() {
 }
 
 #[test]
+fn invalid_secret_names_sizes_and_networks_are_explained() {
+    let values = json!({
+        "coordinator": {"persistence": {"size": "10GB"}, "allowNet": "private,10.0.0.0/33"},
+        "postgres": {"existingSecret": "postgres://user:hunter2@db/vigilmon"},
+        "ingress": {"host": "vigilmon.example.com"},
+        "agents": {
+            "allowNet": ["privat"],
+            "regions": ["eu", {"name": "us", "existingSecret": "vtj_hunter2", "allowNet": ["fd00:::/8", "10.0.0.256"]}],
+        },
+    });
+    assert_conflicts(
+        &values,
+        &[
+            ("agents.regions[1].existingSecret", "name of that Secret"),
+            ("postgres.existingSecret", "name of that Secret"),
+            ("ingress.host", "coordinator.publicUrl"),
+            ("coordinator.persistence.size", "10Gi"),
+            ("coordinator.allowNet contains \"10.0.0.0/33\"", "CIDR"),
+            ("agents.allowNet contains \"privat\"", "Use private"),
+            ("agents.regions[1].allowNet contains \"fd00:::/8\"", "CIDR"),
+            ("agents.regions[1].allowNet contains \"10.0.0.256\"", "CIDR"),
+        ],
+    );
+    assert!(!template(&values).err.contains("hunter2"));
+
+    let networks = " Private, '0.0.0.0/0',192.168.1.255/32,::1,FD00::/8,::ffff:10.0.0.1,1:2:3:4:5:6:7:8/128,";
+    succeeded(template(&json!({"agents": {"allowNet": networks}})));
+}
+
+#[test]
 fn short_forms_render_the_same_objects() {
     let short = json!({"agents": {"regions": ["eu", "1e3"], "allowNet": "10.0.0.0/8,fd00::/8"}});
     let long = json!({"agents": {"regions": [{"name": "eu"}, {"name": "1e3"}], "allowNet": ["10.0.0.0/8", "fd00::/8"]}});
