@@ -9,8 +9,6 @@ const AGENT: &str = "vigilmon-agent";
 const SERVICES: [&str; 2] = [COORDINATOR, AGENT];
 
 const START_LOCAL_AGENT: &str = "--region local --join";
-const ALLOW_LOOPBACK: &str =
-    r#"printf '[addresses]\nallow = ["127.0.0.0/8"]\n' >>/etc/vigilmon/agent.toml"#;
 const CONFIG_CHECKSUMS: &str = "sha256sum /etc/vigilmon/*";
 
 /// Repacks the daemons' packages in /srv/next, with a higher version and changed sample config files.
@@ -27,11 +25,17 @@ const REPACK: &str = r#"
 /// Returns the only code block of the page that contains `text`.
 #[track_caller]
 fn documented(text: &str) -> String {
-    let blocks = ["sh", "ini"].map(|language| docs::blocks("operations/packages.md", language));
+    let blocks = ["sh", "ini", "toml"].map(|language| docs::blocks("operations/packages.md", language));
     let mut blocks = blocks.concat();
     blocks.retain(|block| block.contains(text));
     assert_eq!(blocks.len(), 1, "blocks that contain `{text}`");
     blocks.remove(0)
+}
+
+#[track_caller]
+fn allow_loopback(machine: &Machine) {
+    let section = documented("[addresses]");
+    machine.run(&format!("echo '{section}' >>/etc/vigilmon/agent.toml"));
 }
 
 /// Returns the process IDs of both services, which must run the binaries in `prefix`.
@@ -102,7 +106,7 @@ fn packages_keep_the_data_through_upgrade_removal_and_purge() {
     machine.wait_for("journalctl -u vigilmon-agent | grep -i 'join token'");
     assert_journal_has_no_secrets(&machine, link);
 
-    machine.run(ALLOW_LOOPBACK);
+    allow_loopback(&machine);
     machine.run(&documented(START_LOCAL_AGENT));
     check_target(&machine, "first");
     machine.wait_for("test -s /var/lib/vigilmon-agent/assignment");
@@ -149,6 +153,10 @@ fn packages_keep_the_data_through_upgrade_removal_and_purge() {
         documented("apt install ./vigilmon-agent")
     ));
     machine.wait_for("vigilmon agent list | grep -w eu | grep -w connected");
+
+    machine.run("echo vtj_truncated >/etc/vigilmon/agent.token");
+    let failed = machine.run("apt install --reinstall ./vigilmon-agent_*.deb");
+    assert!(failed.contains("journalctl -u vigilmon-agent"), "{failed}");
 }
 
 #[test]
@@ -158,7 +166,7 @@ fn the_tarball_installs_upgrades_and_uninstalls() {
     // The services' users must be able to read the files whatever root's umask is.
     machine.run(&format!("umask 077; {install}"));
     assert_eq!(machine.property(AGENT, "ActiveState"), "inactive");
-    machine.run(ALLOW_LOOPBACK);
+    allow_loopback(&machine);
     machine.run(&documented(START_LOCAL_AGENT));
     check_target(&machine, "first");
     machine.run(
@@ -212,7 +220,7 @@ fn a_manual_installation_with_a_plain_token_moves_to_packages() {
         printf '%s\n' 'coordinator = ["https://127.0.0.1:8441"]' 'region = "eu-west"' \
             'ca_file = "ca.pem"' 'token_file = "agent.token"' >agent.toml"#,
     );
-    machine.run(ALLOW_LOOPBACK);
+    allow_loopback(&machine);
     machine.run("systemctl enable --now vigilmon-agent");
     running(&machine, "/usr/local");
     check_target(&machine, "first");
