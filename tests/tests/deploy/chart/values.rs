@@ -95,7 +95,8 @@ fn invalid_secret_names_sizes_and_networks_are_explained() {
     );
     assert!(!template(&values).err.contains("hunter2"));
 
-    let networks = " Private, '0.0.0.0/0',192.168.1.255/32,::1,FD00::/8,::ffff:10.0.0.1,1:2:3:4:5:6:7:8/128,";
+    let networks =
+        " Private, '0.0.0.0/0',192.168.1.255/32,::1,FD00::/8,::ffff:10.0.0.1,1:2:3:4:5:6:7:8/128,";
     succeeded(template(&json!({"agents": {"allowNet": networks}})));
 }
 

@@ -1,7 +1,7 @@
-//! The `docker run` commands of the manual, as written.
+//! The `docker run` commands of the README and the manual, as written.
 
 use vigilmon_tests::target::Target;
-use vigilmon_tests::wait;
+use vigilmon_tests::{docs, wait};
 
 use super::host::{Host, TIMEOUT, documented};
 use super::podman::finish;
@@ -20,11 +20,25 @@ fn run(host: &Host, command: &str) {
 }
 
 #[test]
+fn the_commands_in_the_readme_print_a_working_link() {
+    let blocks = docs::blocks("../README.md", "sh");
+    let block = blocks.iter().find(|block| block.contains("docker run"));
+    let (build, commands) = block.unwrap().split_once('\n').unwrap();
+    // The build needs a registry, so the test uses the loaded image.
+    assert!(build.starts_with("docker build "), "{build}");
+
+    let host = Host::start();
+    let output = host.sh(commands);
+    let link = output.lines().find(|line| line.contains("/sign-in/"));
+    assert!(host.sign_in(link.expect(&output)).contains("Sign out"));
+}
+
+#[test]
 fn a_new_user_signs_in_adds_a_region_is_alerted_and_upgrades() {
     let (host, target) = (Host::start(), Target::start());
     let site = host.podman.expose(&target.url());
 
-    run(&host, &with_private_targets("Run"));
+    host.sh(&with_private_targets("Run"));
     let link = host.sh(&documented("Sign in"));
     assert!(link.starts_with("http://localhost:8440/"), "{link}");
     host.sh(&documented("Add a monitor").replace("https://example.com/", &site));

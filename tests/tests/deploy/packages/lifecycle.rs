@@ -25,7 +25,8 @@ const REPACK: &str = r#"
 /// Returns the only code block of the page that contains `text`.
 #[track_caller]
 fn documented(text: &str) -> String {
-    let blocks = ["sh", "ini", "toml"].map(|language| docs::blocks("operations/packages.md", language));
+    let blocks =
+        ["sh", "ini", "toml"].map(|language| docs::blocks("operations/packages.md", language));
     let mut blocks = blocks.concat();
     blocks.retain(|block| block.contains(text));
     assert_eq!(blocks.len(), 1, "blocks that contain `{text}`");
