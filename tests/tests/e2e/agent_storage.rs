@@ -115,12 +115,15 @@ fn connected() -> (Up, Host, Target, Process) {
     (up, host, target, agent)
 }
 
-/// Includes timeouts, which replace the expected status on a loaded machine.
-fn failed_results(up: &Up) -> Vec<Value> {
+/// The slot and latency of each failed check, including timeouts, which replace the expected status
+/// on a loaded machine. The start time is omitted: the coordinator derives it from the time of
+/// delivery, so it varies by a few milliseconds if a result is delivered again.
+fn failed_results(up: &Up) -> Vec<[Value; 2]> {
     let list = ["monitor", "results", "site", "--since", "1h"];
     let results = up.cli().rows(&list).into_iter();
     results
         .filter(|result| result["outcome"] == "down")
+        .map(|result| ["slot_at", "latency_ms"].map(|field| result[field].clone()))
         .collect()
 }
 
