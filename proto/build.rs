@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use prost::Message;
+use protox::prost_reflect::prost_types::FileDescriptorSet;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     for input in ["build.rs", "vigilmon"] {
@@ -26,6 +27,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo sets OUT_DIR")?);
     fs::write(out.join("descriptors.binpb"), public.encode_to_vec())?;
+    fs::write(out.join("requests.rs"), request_impls(&public))?;
 
     tonic_prost_build::configure()
         .bytes(".")
@@ -34,6 +36,25 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .emit_rerun_if_changed(false)
         .compile_fds(all)?;
     Ok(())
+}
+
+/// Implements `Request` for the input of every RPC, so that no method can skip the project check.
+fn request_impls(public: &FileDescriptorSet) -> String {
+    let services = public.file.iter().flat_map(|file| &file.service);
+    let inputs: Vec<&str> = services
+        .flat_map(|service| &service.method)
+        .filter_map(|method| method.input_type().strip_prefix(".vigilmon.v1."))
+        .collect();
+    let messages = public.file.iter().flat_map(|file| &file.message_type);
+    let impls = messages
+        .filter(|message| inputs.contains(&message.name()))
+        .map(|message| {
+            let has_project = message.field.iter().any(|field| field.name() == "project");
+            let project = if has_project { "&self.project" } else { "\"\"" };
+            let name = message.name();
+            format!("impl Request for v1::{name} {{ fn project(&self) -> &str {{ {project} }} }}\n")
+        });
+    impls.collect()
 }
 
 /// All `.proto` files below a folder.

@@ -39,6 +39,14 @@ pub mod store {
     }
 }
 
+/// The request message of an RPC.
+pub trait Request: prost::Message + Default {
+    /// The project that the request selects. Empty if it selects none.
+    fn project(&self) -> &str;
+}
+
+include!(concat!(env!("OUT_DIR"), "/requests.rs"));
+
 /// The encoded `FileDescriptorSet` of the public packages, for reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] =
     include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.binpb"));
