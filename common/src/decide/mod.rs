@@ -107,6 +107,8 @@ pub struct MonitorState {
     steady: bool,
     /// Since when answers are fast again while people think that they are slow.
     fast_since: Option<Time>,
+    /// The start of the latest conclusive check. Unlike votes, it outlasts a pause or an edit.
+    last_checked_at: Option<Time>,
 }
 
 /// Whether a monitor's results are wanted.
@@ -179,6 +181,7 @@ impl MonitorState {
             wake: now,
             steady: false,
             fast_since: None,
+            last_checked_at: None,
         };
         state
             .durable
@@ -292,6 +295,7 @@ impl MonitorState {
             &mut self.refuted_since,
             &mut self.failing_since,
             &mut self.fast_since,
+            &mut self.last_checked_at,
             &mut self.durable.incidents.last_ended_at,
         ] {
             *at = at.map(|at| at.moved(by_millis));
@@ -338,8 +342,11 @@ impl MonitorState {
         {
             self.certificate_seen(at, certificate, now, effects);
         }
+        if result.outcome.is_conclusive() {
+            self.last_checked_at = self.last_checked_at.max(Some(started));
+        }
         let up = result.outcome == Outcome::Up;
-        if self.steady && up && self.voters[at].renew(started, now, window) {
+        if self.steady && up && self.voters[at].renew(result, now, window) {
             return;
         }
         let voter = &mut self.voters[at];
@@ -366,7 +373,7 @@ impl MonitorState {
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
         // A result that contradicts a suspended vote does not make it live again.
         voter.renewed &= voter.counts(now, window);
-        voter.absorb(started, &result.outcome, &self.rules);
+        voter.absorb(result, &self.rules);
         voter.note_critical(&result.outcome, result.took, &self.rules);
         let at = self.retire_predecessor(at);
         if result.outcome.is_down() && !was_down && !self.is_known_down() {

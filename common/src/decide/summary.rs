@@ -37,6 +37,7 @@ impl MonitorState {
         if !self.is_known(voter, entry, now) {
             let presumed = self.presumed(voter);
             self.voters[voter].restore(entry, now, &self.rules, presumed);
+            self.last_checked_at = self.last_checked_at.max(Some(now - entry.age));
         } else if self.voters[voter].renewed {
             return;
         }

@@ -81,6 +81,9 @@ pub struct View {
     pub incident: Option<IncidentId>,
     /// Since when at least one region has failed without a break.
     pub failing_since: Option<Time>,
+    /// The start of the latest conclusive check in any region. It is not stored: after a restart,
+    /// it comes from the agents' vote summaries.
+    pub last_checked_at: Option<Time>,
     /// Every assigned region, sorted.
     pub regions: Vec<RegionView>,
     /// When the certificate of its target ends; of several the first.
@@ -98,6 +101,8 @@ pub struct RegionView {
     pub standing: Standing,
     /// The age of its newest conclusive result.
     pub age: Option<Duration>,
+    /// That result's duration. `None` if the vote was restored from a summary.
+    pub took: Option<Duration>,
     /// That result's outcome.
     pub outcome: Option<OutcomeKind>,
     /// Why it fails, abstains or is degraded.
@@ -132,6 +137,7 @@ impl MonitorState {
                 .as_ref()
                 .map(|incident| incident.id),
             failing_since: self.failing_since,
+            last_checked_at: self.last_checked_at,
             regions: places.map(|place| self.region_view(place, now)).collect(),
             certificate_expires_at: self.certificate_expires_at(),
             certificate_name: self.certificate_name().to_owned(),
@@ -171,6 +177,7 @@ impl MonitorState {
             region: region.name.clone(),
             standing,
             age: newest.map(|(_, streak)| now.since(streak.started)),
+            took: newest.and_then(|(_, streak)| streak.took),
             outcome: newest.map(|(_, streak)| streak.kind),
             reason,
             because,

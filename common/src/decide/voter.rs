@@ -16,6 +16,7 @@ use crate::certificate::Expiry;
 use crate::id::AgentId;
 use crate::name::Region;
 use crate::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
+use crate::result::CheckResult;
 use crate::time::Time;
 use crate::vote::SummaryEntry;
 
@@ -33,6 +34,8 @@ pub(super) enum Vote {
 #[derive(Clone, Debug)]
 pub(super) struct Streak {
     pub(super) started: Time,
+    /// `None` if restored from a summary, which has no duration.
+    pub(super) took: Option<Duration>,
     pub(super) kind: OutcomeKind,
     pub(super) reason: Option<Reason>,
     pub(super) run_length: u32,
@@ -152,7 +155,8 @@ impl Voter {
 
     /// Takes an Up result where it changes nothing but the age of a vote: the way of nearly every
     /// result, so it touches nothing else. `false`: it may change something, look closer.
-    pub(super) fn renew(&mut self, started: Time, now: Time, window: Duration) -> bool {
+    pub(super) fn renew(&mut self, result: &CheckResult, now: Time, window: Duration) -> bool {
+        let started = result.started;
         let quiet = self.vote == Some(Vote::Up)
             && self.renewed
             && self.region_index.is_some()
@@ -169,6 +173,7 @@ impl Voter {
                     && now < streak.started + window =>
             {
                 streak.started = started;
+                streak.took = Some(result.took);
                 streak.run_length = streak.run_length.saturating_add(1);
                 true
             }
@@ -177,7 +182,8 @@ impl Voter {
     }
 
     /// Takes a live conclusive result that is newer than the newest.
-    pub(super) fn absorb(&mut self, started: Time, outcome: &Outcome, rules: &Rules) {
+    pub(super) fn absorb(&mut self, result: &CheckResult, rules: &Rules) {
+        let (started, outcome) = (result.started, &result.outcome);
         let down = outcome.is_down();
         let was_up = self.is_known_up(started, rules);
         let (run_length, run_started, other) = match &self.streak {
@@ -189,6 +195,7 @@ impl Voter {
         };
         self.streak = Some(Streak {
             started,
+            took: Some(result.took),
             kind: outcome.kind(),
             reason: outcome.reason().cloned(),
             run_length,
@@ -222,6 +229,7 @@ impl Voter {
         self.note_degraded(entry.outcome.kind() == OutcomeKind::Degraded);
         let streak = Streak {
             started,
+            took: None,
             kind: entry.outcome.kind(),
             reason: entry.outcome.reason().cloned(),
             run_length: entry.run_length,

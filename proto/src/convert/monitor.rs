@@ -222,6 +222,7 @@ pub fn state_to_wire(monitor: MonitorId, spec: &MonitorSpec, view: &View) -> v1:
         failing_since: view.failing_since.map(timestamp),
         certificate_expire_time: view.certificate_expires_at.map(timestamp),
         certificate_name: view.certificate_name.clone(),
+        last_check_time: view.last_checked_at.map(timestamp),
     }
 }
 
@@ -236,6 +237,7 @@ fn region_to_wire(view: &RegionView) -> v1::RegionState {
             .into(),
         reason: view.reason.as_ref().map(Into::into),
         because: view.because.clone(),
+        took: view.took.map(duration),
     }
 }
 

@@ -256,6 +256,43 @@ fn an_up_result_that_only_renews_a_vote_takes_the_short_way() {
 }
 
 #[test]
+fn a_region_reports_the_duration_of_its_latest_conclusive_check() {
+    let took = |world: &World| world.state.view(world.now).regions[0].took;
+    let mut world = World::up(monitor(3));
+    for (outcome, duration, reported) in
+        [(Outcome::Up, 2, 2), (down(), 3, 3), (inconclusive(), 4, 3)]
+    {
+        world.pass(secs(5));
+        world.took = secs(duration);
+        world.hear(0, &outcome);
+        assert_eq!(took(&world), Some(secs(reported)), "{outcome:?}");
+    }
+    world.pass(secs(20));
+    world.summary(0, &Outcome::Up, 1, 2, 10, Some(25));
+    assert_eq!(took(&world), None, "a summary has no duration");
+}
+
+#[test]
+fn the_time_of_the_last_check_outlasts_a_pause_and_is_restored_from_a_summary() {
+    let checked = |world: &World| world.state.view(world.now).last_checked_at;
+    let mut world = World::silent(monitor(3));
+    world.pass(secs(5));
+    world.hear(0, &inconclusive());
+    assert_eq!(checked(&world), None);
+    world.pass(secs(5));
+    let started = world.now;
+    world.hear(0, &Outcome::Up);
+    world.pass(secs(5));
+    world.save(|monitor| monitor.paused = true);
+    assert_eq!(checked(&world), Some(started));
+    world.save(|monitor| monitor.paused = false);
+    world.restart();
+    world.set_status(0, AgentStatus::Connected);
+    world.summary(0, &Outcome::Up, 5, 1, 5, None);
+    assert_eq!(checked(&world), Some(started));
+}
+
+#[test]
 fn neither_the_first_nor_the_last_to_see_an_outage_is_outvoted() {
     let mut world = World::up(monitor(3));
     world.pass_seeing_from(secs(60), &[(0, down())]);

@@ -392,7 +392,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
             .await?
             .into_inner())
     };
-    let Edited { saved, notes } = args.flags.save(parsed, settings, get, update).await?;
+    let Edited { saved, notes } = Box::pin(args.flags.save(parsed, settings, get, update)).await?;
     let text = format!("saved {}", saved.name);
     let code = done_with_warning(format, &text, show::json(&saved), saved.unheard.as_ref());
     notes.print();

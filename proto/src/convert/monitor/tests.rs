@@ -326,10 +326,12 @@ fn a_view_keeps_its_words() {
         required: 2,
         incident: None,
         failing_since: None,
+        last_checked_at: None,
         regions: vec![RegionView {
             region: regions()[0].clone(),
             standing: Standing::Stale,
             age: Some(Duration::from_secs(9)),
+            took: None,
             outcome: None,
             reason: None,
             because: "its agent is gone".to_owned(),

@@ -17,6 +17,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
         region,
         standing,
         age: None,
+        took: None,
         outcome: None,
         reason: None,
         because: String::new(),
@@ -28,6 +29,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
         required: 3,
         incident: None,
         failing_since: Some(at(7)),
+        last_checked_at: None,
         regions: regions(&REGIONS)
             .into_iter()
             .zip(standings)
