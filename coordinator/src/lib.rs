@@ -1,5 +1,6 @@
 //! Vigilmon's coordinator: stores, engine, gRPC and HTTP servers, notifications.
 
+mod api;
 pub mod app;
 pub mod arguments;
 pub mod channels;

@@ -1,20 +1,17 @@
 //! Backups, and what is wrong with this coordinator.
 
-use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status, async_trait};
-use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::cluster::Listed;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_server::AdminService;
 
 use super::auth::Caller;
-use super::{Api, error};
-use crate::smtp::Smtp;
+use super::{Api, Surroundings, error};
 use crate::store::backup;
 
 mod diagnose;
@@ -34,38 +31,7 @@ struct Disk {
     total: u64,
 }
 
-/// The coordinators that share the store.
-#[async_trait]
-pub trait Coordinators: Send + Sync {
-    async fn list(&self) -> anyhow::Result<Vec<Listed>>;
-
-    /// Passes where one answers at its address.
-    async fn reach(&self, other: &Identity) -> anyhow::Result<()>;
-}
-
-/// What is around the coordinator.
-#[derive(Clone, Default)]
-pub struct Surroundings {
-    /// The mail relay, if there is one.
-    pub smtp: Option<Smtp>,
-    /// The data folder, if the stores are in it.
-    pub data: Option<PathBuf>,
-    pub coordinators: Option<Arc<dyn Coordinators>>,
-    /// What join tokens contain. Without it, they cannot be created.
-    pub enrollment: Option<super::Enrollment>,
-}
-
 impl Surroundings {
-    pub(super) async fn coordinators(&self) -> Result<Vec<Listed>, Status> {
-        let Some(coordinators) = &self.coordinators else {
-            return Ok(Vec::new());
-        };
-        coordinators
-            .list()
-            .await
-            .map_err(|error| Status::unavailable(error.to_string()))
-    }
-
     /// Why a coordinator cannot be reached.
     async fn unreachable(&self, one: &Listed) -> Option<anyhow::Error> {
         self.coordinators

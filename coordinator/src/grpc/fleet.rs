@@ -17,7 +17,6 @@ use crate::store::AgentTokenRecord;
 
 mod enrollment;
 
-pub use enrollment::Enrollment;
 use enrollment::TokenRequest;
 
 /// Most rejected monitors that are answered of an agent.

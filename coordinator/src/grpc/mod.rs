@@ -7,11 +7,14 @@
 //! # What this module does not do
 //! It decides nothing and keeps nothing. It opens no socket and knows no certificate: streams come
 //! accepted and decrypted.
+#![allow(
+    dead_code,
+    reason = "handlers move to the API layer one resource at a time"
+)]
 
 use std::convert::Infallible;
 use std::future::Future;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -21,7 +24,6 @@ use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_stream::Stream;
-use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
@@ -39,18 +41,13 @@ use vigilmon_proto::v1::heartbeat_service_server::HeartbeatServiceServer;
 use vigilmon_proto::v1::incident_service_server::IncidentServiceServer;
 use vigilmon_proto::v1::monitor_service_server::MonitorServiceServer;
 use vigilmon_proto::v1::result_service_server::ResultServiceServer;
-use vigilmon_proto::v1::route_service_server::RouteServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
 use vigilmon_proto::v1::silence_service_server::SilenceServiceServer;
 use vigilmon_proto::v1::status_page_service_server::StatusPageServiceServer;
 use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 
-use crate::channels::Checker;
-use crate::demo::DemoSite;
-use crate::engine::Handle;
+use crate::api::{Gateway, Method};
 use crate::listener::Usage;
-use crate::secret::SecretKey;
-use crate::web_sessions::WebSessions;
 
 mod admin;
 pub mod agent;
@@ -65,12 +62,13 @@ mod filter;
 mod fleet;
 mod heartbeat;
 mod incident;
+mod methods;
 mod monitor;
 mod page;
 mod results;
-mod route;
 mod sign_in;
 mod silence;
+mod status;
 mod status_page;
 mod token;
 mod unheard;
@@ -87,29 +85,7 @@ const STREAMS_MAX: u32 = 256;
 /// Largest header section of a call, in bytes: what the HTTP server takes may be forwarded here.
 const HEADERS_MAX: u32 = 80 * 1024;
 
-pub use admin::{Coordinators, Surroundings};
-pub use fleet::Enrollment;
-
-/// What the services of the public API share.
-#[derive(Clone)]
-pub struct Api {
-    /// The way into the engine.
-    pub engine: Handle,
-    /// Where people find this coordinator; part of links.
-    pub public_url: Arc<str>,
-    /// Seals tokens of ping URLs, and opens them to be shown.
-    pub key: SecretKey,
-    /// Checks and seals what users send as channels.
-    pub channels: Arc<Checker>,
-    /// What is around the coordinator.
-    pub surroundings: Surroundings,
-    /// Ends calls that do not end by themselves.
-    pub stop: CancellationToken,
-    /// Who is signed in to the dashboard.
-    pub web_sessions: WebSessions,
-    /// The demonstration's site, where it runs.
-    pub demo: Option<DemoSite>,
-}
+pub use crate::api::{Api, Coordinators, Enrollment, Surroundings};
 
 /// A service of the public API within its bounds.
 macro_rules! bounded {
@@ -192,6 +168,7 @@ pub(crate) async fn router(
         let engine = api.engine.clone();
         bounded!(DemoServiceServer, demo::Demo { site, engine })
     });
+    let gateway = Gateway::new(api.clone());
     let auth = auth::AuthLayer::new(api.engine.clone());
     let mut routes = Routes::new(health_service)
         .add_service(
@@ -204,7 +181,6 @@ pub(crate) async fn router(
         .add_service(bounded!(ResultServiceServer, api.clone()))
         .add_service(bounded!(IncidentServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
-        .add_service(bounded!(RouteServiceServer, api.clone()))
         .add_service(bounded!(SilenceServiceServer, api.clone()))
         .add_service(bounded!(StatusPageServiceServer, api.clone()))
         .add_service(
@@ -224,7 +200,21 @@ pub(crate) async fn router(
             .add_service(descriptors().build_v1()?)
             .add_service(descriptors().build_v1alpha()?);
     }
-    Ok(Router::new().fallback_service(auth.layer(routes.prepare())))
+    let generated = auth.layer(routes.prepare());
+    let dispatch = move |request: Request| {
+        let (gateway, generated) = (gateway.clone(), generated.clone());
+        async move {
+            let name = request.uri().path().strip_prefix("/vigilmon.v1.");
+            let Some(method) = name.and_then(Method::find) else {
+                return generated.oneshot(request).await;
+            };
+            Ok(match gateway.authenticate(request.headers()) {
+                Ok(viewer) => methods::serve(method, viewer, request).await,
+                Err(error) => tonic::Status::from(error).into_http(),
+            })
+        }
+    };
+    Ok(Router::new().fallback_service(tower::service_fn(dispatch)))
 }
 
 fn descriptors() -> tonic_reflection::server::Builder<'static> {

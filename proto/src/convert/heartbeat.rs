@@ -79,13 +79,8 @@ pub fn edited(
         spec.grace = None;
     }
     let paths = mask::paths(mask, &given.name, given.spec.is_some());
-    let after = mask::merge(
-        "vigilmon.v1.Heartbeat",
-        &before,
-        given,
-        &paths,
-        &mut problems,
-    );
+    let writable = ("vigilmon.v1.Heartbeat", &["name", "spec"][..]);
+    let after = mask::merge(writable, &before, given, &paths, &mut problems);
     let schedule = given.spec.as_ref().and_then(|spec| spec.schedule.as_ref());
     for path in &paths {
         let (field, lacks) = match *path {

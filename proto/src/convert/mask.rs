@@ -25,10 +25,27 @@ pub(super) fn paths<'a>(mask: &'a [String], name: &str, has_spec: bool) -> Vec<&
     }
 }
 
-/// `stored` with each field that `paths` name as it is in `given`, both being a `message` of the
-/// public API. A path that names none is noted.
+/// Applies a mask to a resource whose settings are top-level fields. `fields` lists them, beginning
+/// with `name`. An empty mask replaces all settings, but an empty name keeps the stored one.
+pub(super) fn merge_flat<M: Message + Default>(
+    (message, fields): (&str, &[&str]),
+    stored: &M,
+    (name, given): (&str, &M),
+    mask: &[String],
+) -> Result<M, Problems> {
+    let paths = match mask {
+        [] => fields[usize::from(name.is_empty())..].to_vec(),
+        mask => mask.iter().map(String::as_str).collect(),
+    };
+    let mut problems = Problems::none();
+    let merged = merge((message, fields), stored, given, &paths, &mut problems);
+    problems.or(merged)
+}
+
+/// Returns `stored` with the fields in `paths` copied from `given`. Both are a `message` of the public
+/// API. A path that is not one of the writable `fields`, or below one, is added to `problems`.
 pub(super) fn merge<M: Message + Default>(
-    message: &str,
+    (message, fields): (&str, &[&str]),
     stored: &M,
     given: &M,
     paths: &[&str],
@@ -43,12 +60,13 @@ pub(super) fn merge<M: Message + Default>(
     };
     let (mut merged, given) = (dynamic(stored), dynamic(given));
     for path in paths {
-        let is_ours = matches!(path.split('.').next(), Some("name" | "spec"));
-        if !is_ours || !copy(path, &given, &mut merged) {
+        let is_writable = fields
+            .iter()
+            .any(|field| path.split('.').next() == Some(field));
+        if !is_writable || !copy(path, &given, &mut merged) {
             let path = cut((*path).to_owned(), 60);
-            let object = merged.descriptor().name().to_lowercase();
-            let message = format!("unknown {object} field `{path}`");
-            let remedy = "use `name`, `spec` or fields of `spec`";
+            let message = format!("unknown field `{path}`");
+            let remedy = format!("use {}", fields.join(", "));
             problems.add("update_mask", message, remedy);
         }
     }

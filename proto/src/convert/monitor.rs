@@ -106,7 +106,8 @@ fn merged(
     problems: &mut Problems,
 ) -> (String, v1::MonitorSpec) {
     let paths = mask::paths(mask, &given.name, given.spec.is_some());
-    let after = mask::merge("vigilmon.v1.Monitor", &before, given, &paths, problems);
+    let writable = ("vigilmon.v1.Monitor", &["name", "spec"][..]);
+    let after = mask::merge(writable, &before, given, &paths, problems);
     let name = text(&after.name).unwrap_or(before.name);
     let mut spec = after.spec.unwrap_or_default();
     spec.kind = spec.kind.or(before.spec.and_then(|spec| spec.kind));

@@ -86,6 +86,34 @@ fn route_name(id: RouteId, routing: &Routing) -> String {
     route.map_or_else(|| id.to_string(), |r| r.name.to_string())
 }
 
+/// Applies an update with a field mask to a stored route.
+///
+/// # Errors
+/// The mask contains an unknown field.
+pub fn updated(
+    stored: &v1::Route,
+    given: &v1::Route,
+    mask: &[String],
+) -> Result<v1::Route, Problems> {
+    const FIELDS: &[&str] = &[
+        "name",
+        "severities",
+        "labels",
+        "monitors",
+        "events",
+        "scopes",
+        "to",
+        "then",
+        "remind",
+    ];
+    super::mask::merge_flat(
+        ("vigilmon.v1.Route", FIELDS),
+        stored,
+        (&given.name, given),
+        mask,
+    )
+}
+
 /// The draft that came. What has no form in a draft is noted.
 #[must_use]
 pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {

@@ -10,6 +10,26 @@ use vigilmon_common::status_page::{
 use super::timestamp;
 use crate::v1;
 
+/// Applies an update with a field mask to a stored status page.
+///
+/// # Errors
+/// The mask contains an unknown field.
+pub fn updated(
+    stored: &v1::StatusPage,
+    given: &v1::StatusPage,
+    mask: &[String],
+) -> Result<v1::StatusPage, Problems> {
+    const FIELDS: &[&str] = &[
+        "name", "title", "monitors", "logo", "accent", "language", "host",
+    ];
+    super::mask::merge_flat(
+        ("vigilmon.v1.StatusPage", FIELDS),
+        stored,
+        (&given.name, given),
+        mask,
+    )
+}
+
 /// The draft that came. What has no form in a draft is noted.
 #[must_use]
 pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusPageDraft {

@@ -18,7 +18,7 @@ use crate::store::{ApiTokenRecord, Change, Role};
 use crate::token;
 
 /// The project that exists from the start.
-pub(super) const DEFAULT_PROJECT: &str = "default";
+pub(crate) const DEFAULT_PROJECT: &str = "default";
 
 /// A token that is to be made.
 #[derive(Clone, Debug)]

@@ -51,6 +51,7 @@ mod system;
 mod tokens;
 mod unjudged;
 
+pub(crate) use api_tokens::DEFAULT_PROJECT;
 pub use api_tokens::NewApiToken;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
 pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};

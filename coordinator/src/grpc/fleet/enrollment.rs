@@ -3,7 +3,6 @@
 //! Everything that can fail happens before the token is created, so that a rejected request leaves
 //! neither a token nor a region behind.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use tonic::Status;
@@ -14,16 +13,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::reject_token;
 use vigilmon_proto::v1;
 
-use crate::grpc::{Api, error, token};
-
-/// What agents need to know about this coordinator's gRPC server.
-#[derive(Clone, Debug)]
-pub struct Enrollment {
-    /// The address that it listens on.
-    pub listen: SocketAddr,
-    /// The certificate of the coordinator's own CA, in DER format.
-    pub ca: Vec<u8>,
-}
+use crate::grpc::{Api, Enrollment, error, token};
 
 /// A valid request for an agent token.
 pub(super) struct TokenRequest {

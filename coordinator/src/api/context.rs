@@ -1,0 +1,240 @@
+//! Authentication and role-typed contexts.
+//!
+//! [`Viewer`], [`Editor`], [`Admin`] and [`Operator`] each prove that the caller has that role, and each
+//! dereferences to the previous one. The engine is private to this module, so a function can do only
+//! what its context exposes.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use http::{HeaderMap, header};
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::time::Time;
+
+use super::{Api, ApiError, Result};
+use crate::engine::{Actor, DEFAULT_PROJECT, Handle};
+use crate::store::{ApiTokenRecord, Role};
+use crate::web_sessions::SignedIn;
+
+mod admin;
+mod editor;
+mod viewer;
+
+/// Creates contexts from credentials. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Gateway(Arc<Api>);
+
+impl Gateway {
+    pub(crate) fn new(api: Api) -> Self {
+        Self(Arc::new(api))
+    }
+
+    /// Authenticates the bearer token in the `Authorization` header.
+    pub(crate) fn authenticate(&self, headers: &HeaderMap) -> Result<Viewer> {
+        let missing = ApiError::Unauthenticated("this call requires `authorization: Bearer vtk_…`");
+        let invalid = ApiError::Unauthenticated("this token is unknown, expired or revoked");
+        let header = headers.get(header::AUTHORIZATION).ok_or(missing)?;
+        let token = header.to_str().ok().and_then(|text| text.split_once(' '));
+        let token = token
+            .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+            .and_then(|(_, token)| self.0.engine.api_token(token.trim()))
+            .ok_or(invalid)?;
+        let role = token.role;
+        self.viewer(SignedIn { token, role })
+    }
+
+    /// Authenticates a dashboard session.
+    pub(crate) fn session(&self, secret: &str) -> Option<Viewer> {
+        let user = self.0.web_sessions.user(secret, &self.0.engine, self.now());
+        self.viewer(user?).ok()
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        self.0.engine.clock().now()
+    }
+
+    /// The public URL without a trailing slash.
+    pub(crate) fn public_url(&self) -> &str {
+        self.0.public_url.trim_end_matches('/')
+    }
+
+    /// Cancelled when open streams must end.
+    pub(crate) fn stop(&self) -> &CancellationToken {
+        &self.0.stop
+    }
+
+    fn viewer(&self, user: SignedIn) -> Result<Viewer> {
+        let viewer = Viewer {
+            gateway: self.clone(),
+            user: Arc::new(user),
+        };
+        viewer.require(RequiredRole::Viewer, None)?;
+        Ok(viewer)
+    }
+}
+
+/// The least privileged role that may call a method.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum RequiredRole {
+    Viewer,
+    Editor,
+    Admin,
+    /// An admin of the default project, who manages the installation itself.
+    Operator,
+}
+
+impl RequiredRole {
+    /// The token role that satisfies the requirement.
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Viewer => "viewer",
+            Self::Editor => "editor",
+            Self::Admin | Self::Operator => "admin",
+        }
+    }
+}
+
+/// An authenticated caller, who can read one project. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Viewer {
+    gateway: Gateway,
+    user: Arc<SignedIn>,
+}
+
+impl Viewer {
+    pub(crate) fn token(&self) -> &ApiTokenRecord {
+        &self.user.token
+    }
+
+    /// The caller's name in the audit log.
+    pub(crate) fn name(&self) -> String {
+        self.user.name()
+    }
+
+    /// The effective role. A session can have a lower role than its token.
+    pub(crate) fn role(&self) -> Role {
+        self.user.role
+    }
+
+    pub(crate) fn project(&self) -> &str {
+        &self.user.token.project
+    }
+
+    /// The context for the project that a request selects. An empty name selects the token's project.
+    pub(crate) fn in_project(self, name: &str) -> Result<Self> {
+        let own = self.project();
+        if name.is_empty() || name == own {
+            return Ok(self);
+        }
+        Err(ApiError::Denied {
+            message: format!("this token is for project `{own}`"),
+            hint: "specify that project, or omit the project",
+        })
+    }
+
+    pub(crate) fn has_role(&self, required: RequiredRole) -> bool {
+        let granted = match self.role() {
+            Role::Admin if self.project() == DEFAULT_PROJECT => RequiredRole::Operator,
+            Role::Admin => RequiredRole::Admin,
+            Role::Editor => RequiredRole::Editor,
+            Role::Viewer => RequiredRole::Viewer,
+            Role::Ingest => return false,
+        };
+        granted >= required
+    }
+
+    /// Fails unless the caller has the role. `action` replaces the role's default text in the error.
+    pub(super) fn require(&self, required: RequiredRole, action: Option<&str>) -> Result<()> {
+        if self.has_role(required) {
+            return Ok(());
+        }
+        let (default, hint) = match required {
+            RequiredRole::Viewer => ("read", "use a token with the admin, editor or viewer role"),
+            RequiredRole::Editor => ("make changes", "use a token with the admin or editor role"),
+            RequiredRole::Admin | RequiredRole::Operator => (
+                "perform administrative operations",
+                "use a token with the admin role",
+            ),
+        };
+        let (role, action) = (self.role().as_str(), action.unwrap_or(default));
+        let message = format!("permission denied: the {role} role cannot {action}");
+        Err(ApiError::Denied { message, hint })
+    }
+
+    /// Fails once the token has expired or been revoked. Streams call this periodically.
+    pub(super) fn reauthenticate(&self) -> Result<()> {
+        match self.engine().api_token_of(&self.token().digest) {
+            Some(_) => Ok(()),
+            None => Err(ApiError::Unauthenticated(
+                "this token is expired or revoked",
+            )),
+        }
+    }
+
+    fn api(&self) -> &Api {
+        &self.gateway.0
+    }
+
+    fn engine(&self) -> &Handle {
+        &self.api().engine
+    }
+
+    fn actor(&self) -> Actor {
+        Actor { name: self.name() }
+    }
+}
+
+impl Deref for Viewer {
+    type Target = Gateway;
+
+    fn deref(&self) -> &Gateway {
+        &self.gateway
+    }
+}
+
+impl TryFrom<&Self> for Viewer {
+    type Error = ApiError;
+
+    fn try_from(viewer: &Self) -> Result<Self> {
+        Ok(viewer.clone())
+    }
+}
+
+/// Declares a context that extends another one. Its only constructor checks the role.
+macro_rules! context {
+    ($(#[$doc:meta])* $role:ident extends $lower:ident) => {
+        $(#[$doc])*
+        #[derive(Clone)]
+        pub(crate) struct $role($lower);
+
+        impl TryFrom<&Viewer> for $role {
+            type Error = ApiError;
+
+            fn try_from(viewer: &Viewer) -> Result<Self> {
+                viewer.require(RequiredRole::$role, None)?;
+                $lower::try_from(viewer).map(Self)
+            }
+        }
+
+        impl Deref for $role {
+            type Target = $lower;
+
+            fn deref(&self) -> &$lower {
+                &self.0
+            }
+        }
+    };
+}
+
+context! {
+    /// A caller who can also change the project's resources and view its ping URLs.
+    Editor extends Viewer
+}
+context! {
+    /// A caller who can also manage tokens, agents and regions, and export secrets.
+    Admin extends Editor
+}
+context! {
+    /// A caller who can also back up and diagnose the installation.
+    Operator extends Admin
+}

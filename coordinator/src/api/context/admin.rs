@@ -1,0 +1,60 @@
+//! What only admins and operators can do.
+
+use std::time::Duration;
+
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::time::Time;
+
+use super::{Admin, Operator};
+use crate::api::{Result, Surroundings};
+use crate::engine::{AgentView, NewApiToken};
+use crate::store::{
+    AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
+};
+use crate::web_sessions::Permissions;
+
+impl Admin {
+    pub(in crate::api) fn surroundings(&self) -> &Surroundings {
+        &self.api().surroundings
+    }
+
+    /// Audit entries, newest first.
+    pub(in crate::api) async fn audit(
+        &self,
+        before: (Time, PendingId),
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>> {
+        Ok(self.engine().stores().audit(before, limit).await?)
+    }
+
+    /// Creates a sign-in link that is tied to the caller's token, and returns its secret.
+    pub(in crate::api) fn sign_in_link(&self, role: Role, now: Time) -> String {
+        let permissions = Permissions::of(self.token(), role);
+        self.api().web_sessions.link(permissions, now)
+    }
+
+    commands! {
+        create_region(region: Region, display_name: Option<String>) -> RegionRecord;
+        update_region(region: Region, display_name: Option<String>) -> RegionRecord;
+        remove_region(region: Region) -> ();
+        revoke_agent(reference: &str) -> Box<AgentView>;
+        create_agent_token_for(
+            region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
+        ) -> (AgentTokenRecord, String);
+        revoke_agent_token(reference: &str) -> AgentTokenRecord;
+        create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);
+        revoke_api_token(reference: &str) -> ApiTokenRecord;
+        audit_secret_export() -> ();
+    }
+}
+
+impl Operator {
+    delegate! {
+        pub(in crate::api) fn stores() -> &Stores;
+    }
+
+    /// Persists the state of all heartbeats, and returns the time up to which it covers pings.
+    pub(in crate::api) async fn checkpoint_heartbeats(&self) -> Result<Time> {
+        Ok(self.engine().checkpoint_heartbeats().await?)
+    }
+}

@@ -1,0 +1,137 @@
+//! What every role can read. History is queried by a resource that was obtained from the context.
+
+use std::collections::HashMap;
+use std::sync::{Arc, RwLockReadGuard};
+
+use bytes::Bytes;
+use tokio::sync::watch;
+use vigilmon_common::cluster::Listed;
+use vigilmon_common::decide::View;
+use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::response_times::{Points, SteppedSpan};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Span, Uptime};
+
+use super::Viewer;
+use crate::api::Result;
+use crate::engine::{
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorStatuses,
+    PublicPage, Standing, UptimeLately, Waiting, WatchError, Watched, Watcher,
+};
+use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
+
+impl Viewer {
+    /// The project's resources. Drop the guard before awaiting or taking another one.
+    pub(crate) fn resources(&self) -> RwLockReadGuard<'_, Directory> {
+        self.engine().directory().read()
+    }
+
+    pub(crate) fn channel_name(&self, id: ChannelId) -> Option<Name> {
+        Some(self.resources().channels().get(&id)?.name.clone())
+    }
+
+    delegate! {
+        pub(crate) fn monitor(reference: &str) -> Result<Arc<Monitor>, CommandError>;
+        pub(crate) fn heartbeat(reference: &str) -> Result<Arc<Heartbeat>, CommandError>;
+        pub(crate) fn status_page(reference: &str) -> Result<Arc<PublicPage>, CommandError>;
+        pub(crate) fn incidents(only_open: bool) -> Vec<Arc<Incident>>;
+        pub(crate) fn routing() -> Arc<Routing>;
+        pub(crate) fn statuses() -> &MonitorStatuses;
+        pub(crate) fn heartbeat_statuses() -> &HeartbeatStatuses;
+        pub(crate) fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
+        pub(crate) fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
+        pub(crate) fn changes() -> watch::Receiver<u64>;
+        pub(in crate::api) fn incident(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
+        pub(in crate::api) fn watched(reference: &str) -> Option<Watched>;
+        pub(in crate::api) fn all_watched() -> Vec<Watched>;
+        pub(in crate::api) fn configuration() -> Configuration;
+        pub(in crate::api) fn epoch() -> Epoch;
+    }
+
+    delegate! {
+        pub(crate) async fn view(monitor: MonitorId) -> Result<View, CommandError>;
+        pub(crate) async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
+        pub(crate) async fn heartbeat_views(of: Option<Vec<MonitorId>>)
+            -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
+        pub(crate) async fn incidents_behind(
+            monitor: Option<MonitorId>, place: Option<IncidentPlace>, only_open: bool, limit: usize
+        ) -> Result<Vec<Arc<Incident>>, CommandError>;
+        pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
+        pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
+        pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
+        pub(in crate::api) async fn watch(cursor: Option<PendingId>) -> Result<Watcher, WatchError>;
+    }
+
+    /// A monitor's results that started in `from..to`, newest first.
+    pub(crate) async fn results(
+        &self,
+        monitor: &Monitor,
+        region: Option<Region>,
+        (from, to): (Time, Time),
+        limit: usize,
+    ) -> Result<Vec<RegionResult>> {
+        let query = ResultQuery {
+            monitor: monitor.id,
+            region,
+            from,
+            to,
+            limit,
+        };
+        Ok(self.engine().stores().history.results(&query).await?)
+    }
+
+    pub(crate) async fn response_times(
+        &self,
+        monitor: &Monitor,
+        span: SteppedSpan,
+    ) -> Result<Points> {
+        let history = &self.engine().stores().history;
+        Ok(history.response_times(monitor.id, span).await?)
+    }
+
+    /// A heartbeat's latest pings, newest first.
+    pub(crate) async fn pings(&self, heartbeat: &Heartbeat, limit: usize) -> Result<Vec<Ping>> {
+        Ok(self.engine().pings(heartbeat.id, limit).await?)
+    }
+
+    pub(crate) async fn ping_body(
+        &self,
+        heartbeat: &Heartbeat,
+        number: u64,
+    ) -> Result<Option<Bytes>> {
+        Ok(self.engine().ping_body(heartbeat.id, number).await?)
+    }
+
+    /// A channel's notifications that are still in the outbox.
+    pub(crate) async fn pending_deliveries(&self, channel: &Channel) -> Result<Vec<Waiting>> {
+        Ok(self.engine().waiting_for(channel.id).await?)
+    }
+
+    /// A channel's delivery attempts, newest first.
+    pub(crate) async fn deliveries(
+        &self,
+        channel: &Channel,
+        before: DeliveryPlace,
+        limit: usize,
+    ) -> Result<Vec<DeliveryRecord>> {
+        let stores = self.engine().stores();
+        // Attempts are committed with the outbox and move to the history from there.
+        stores.settle().await?;
+        Ok(stores.history.deliveries(channel.id, before, limit).await?)
+    }
+
+    /// The cursor in front of the oldest retained event.
+    pub(in crate::api) async fn oldest_cursor(&self) -> Result<PendingId> {
+        Ok(self.engine().stores().history.events_dropped().await?)
+    }
+
+    pub(in crate::api) async fn coordinators(&self) -> Result<Vec<Listed>> {
+        self.api().surroundings.coordinators().await
+    }
+}

@@ -1,0 +1,46 @@
+//! Which monitors or heartbeats a list has, where not all are wanted.
+
+use std::collections::{BTreeMap, HashMap};
+
+use vigilmon_common::name::is_same;
+
+use super::{Result, error};
+
+/// See the module.
+pub(super) struct Filter {
+    statuses: Vec<i32>,
+    labels: HashMap<String, String>,
+}
+
+impl Filter {
+    /// What a request asks for; `S` is the enum of its statuses.
+    pub(super) fn asked<S: TryFrom<i32>>(
+        statuses: Vec<i32>,
+        labels: HashMap<String, String>,
+    ) -> Result<Self> {
+        // 0 is no status of any of them.
+        let is_one = |status: &i32| *status != 0 && S::try_from(*status).is_ok();
+        if let Some(place) = statuses.iter().position(|status| !is_one(status)) {
+            let message = format!("{} is not a valid status", statuses[place]);
+            let remedy = "omit the filter to include every status";
+            return Err(error::invalid_field(
+                &format!("statuses[{place}]"),
+                &message,
+                remedy,
+            ));
+        }
+        Ok(Self { statuses, labels })
+    }
+
+    /// Whether one with these labels is wanted. Its status is asked for only where it matters.
+    pub(super) fn takes(
+        &self,
+        labels: &BTreeMap<String, String>,
+        status: impl FnOnce() -> Option<i32>,
+    ) -> bool {
+        let mut wanted = self.labels.iter();
+        wanted.all(|(key, value)| labels.get(key).is_some_and(|of| is_same(of, value)))
+            && (self.statuses.is_empty()
+                || status().is_some_and(|status| self.statuses.contains(&status)))
+    }
+}

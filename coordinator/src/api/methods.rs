@@ -1,0 +1,24 @@
+//! The method table: each public RPC, the role that it requires and the function that implements it.
+//! An RPC without a row cannot be called.
+
+use super::method::handler;
+use super::*;
+
+/// A row is `"Service/Rpc" Role function;`, optionally with other fields of [`Method`] in braces.
+macro_rules! methods {
+    ($($name:literal $role:ident $function:path $({ $($field:ident: $value:expr),* })?;)*) => {
+        pub(super) static METHODS: &[Method] = &[$(Method {
+            $($($field: $value,)*)?
+            ..Method::new($name, RequiredRole::$role, handler!($role, $function))
+        }),*];
+    };
+}
+
+methods! {
+    "RouteService/ListRoutes" Viewer route::list;
+    "RouteService/GetRoute" Viewer route::get;
+    "RouteService/CreateRoute" Editor route::create;
+    "RouteService/UpdateRoute" Editor route::update;
+    "RouteService/DeleteRoute" Editor route::delete;
+    "RouteService/Explain" Viewer route::explain;
+}

@@ -1,0 +1,70 @@
+//! The API layer: the only path from the servers to the engine and the stores.
+//!
+//! A server holds a [`Gateway`], which exchanges a token or a session for a role-typed context
+//! (`context`). Each resource module has one function per RPC, which takes the context of the role
+//! that it requires. gRPC and REST call these functions through one table (`methods`), and the
+//! dashboard calls them directly.
+//!
+//! This layer authorizes, validates and converts. It does not depend on a transport, and it leaves
+//! all decisions to the engine.
+#![allow(
+    dead_code,
+    unused_imports,
+    reason = "the servers adopt this layer one resource at a time"
+)]
+
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use crate::channels::Checker;
+use crate::demo::DemoSite;
+use crate::engine::Handle;
+use crate::secret::SecretKey;
+use crate::web_sessions::WebSessions;
+
+#[macro_use]
+mod delegate;
+
+mod context;
+mod error;
+mod filter;
+mod method;
+mod methods;
+mod page;
+pub(crate) mod route;
+mod surroundings;
+mod warnings;
+
+pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Viewer};
+pub(crate) use error::{ApiError, Result};
+pub(crate) use method::{Method, Reply, Streaming};
+pub use surroundings::{Coordinators, Enrollment, Surroundings};
+
+pub(crate) use crate::engine::Object;
+
+/// The dependencies of the API layer.
+#[derive(Clone)]
+pub struct Api {
+    /// The running engine.
+    pub engine: Handle,
+    /// The URL with which links begin.
+    pub public_url: Arc<str>,
+    /// Encrypts and decrypts the tokens of ping URLs.
+    pub key: SecretKey,
+    /// Validates channel settings and encrypts their secrets.
+    pub channels: Arc<Checker>,
+    /// The coordinator's environment, for diagnostics and join tokens.
+    pub surroundings: Surroundings,
+    /// Ends open streams.
+    pub stop: CancellationToken,
+    /// Dashboard sessions and sign-in links.
+    pub web_sessions: WebSessions,
+    /// The demo site, if it is running.
+    pub demo: Option<DemoSite>,
+}
+
+/// The version in an etag. A malformed etag becomes 0, which matches no object.
+fn etag(text: &str) -> Option<u64> {
+    (!text.is_empty()).then(|| text.parse().unwrap_or(0))
+}

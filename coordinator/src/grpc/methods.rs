@@ -1,0 +1,86 @@
+//! Serves the method table of the API layer over gRPC.
+//!
+//! Messages pass through as bytes. A unary response is a stream of one message on the wire, so one
+//! code path serves both kinds of RPC.
+
+use bytes::{Buf, BufMut, Bytes};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt, TryStreamExt};
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::server::Grpc;
+use tonic::{Response, Status};
+use vigilmon_proto::limits::RESPONSE_MAX;
+
+use crate::api::{Method, Reply, Viewer};
+
+/// The response header with the cursor at which a stream starts.
+const CURSOR_HEADER: &str = "vigilmon-cursor";
+
+pub(super) async fn serve(
+    method: &'static Method,
+    viewer: Viewer,
+    request: axum::extract::Request,
+) -> http::Response<tonic::body::Body> {
+    if let Err(denied) = method.authorize(&viewer) {
+        return Status::from(denied).into_http();
+    }
+    let service = tower::service_fn(move |request: tonic::Request<Bytes>| {
+        let viewer = viewer.clone();
+        async move { Ok(response(method.call(viewer, request.into_inner()).await?)) }
+    });
+    Grpc::new(BytesCodec)
+        .max_decoding_message_size(method.request_max())
+        .max_encoding_message_size(RESPONSE_MAX)
+        .server_streaming(service, request)
+        .await
+}
+
+fn response(reply: Reply) -> Response<BoxStream<'static, Result<Bytes, Status>>> {
+    match reply {
+        Reply::Message(message) => Response::new(stream::iter([Ok(message)]).boxed()),
+        Reply::Stream(stream) => {
+            let mut response = Response::new(stream.messages.map_err(Status::from).boxed());
+            if let Some(Ok(cursor)) = stream.cursor.map(|cursor| cursor.parse()) {
+                response.metadata_mut().insert(CURSOR_HEADER, cursor);
+            }
+            response
+        }
+    }
+}
+
+/// Leaves messages encoded.
+struct BytesCodec;
+
+impl Codec for BytesCodec {
+    type Encode = Bytes;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for BytesCodec {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        buffer.put_slice(&message);
+        Ok(())
+    }
+}
+
+impl Decoder for BytesCodec {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+}

@@ -1,0 +1,112 @@
+//! Maps API errors to gRPC statuses, with the details that clients act on.
+//!
+//! Statuses travel in headers, which clients limit to a few kilobytes, so lists and texts are truncated.
+
+use std::collections::HashMap;
+
+use tonic::{Code, Status};
+use tonic_types::{ErrorDetails, FieldViolation, LocalizedMessage, StatusExt};
+use vigilmon_common::problem::Problems;
+
+use crate::api::{ApiError, Object};
+
+/// Most fields that one status lists.
+const FIELDS_MAX: usize = 16;
+/// Longest text about one field, in bytes.
+const FIELD_TEXT_MAX: usize = 300;
+/// Longest message of a status, in bytes.
+const MESSAGE_MAX: usize = 1000;
+/// The domain of every `ErrorInfo`.
+const DOMAIN: &str = "vigilmon";
+
+impl From<ApiError> for Status {
+    fn from(error: ApiError) -> Self {
+        let (code, details) = match &error {
+            ApiError::Invalid(problems) => bad_request(problems),
+            ApiError::NotFound {
+                object, reference, ..
+            } => (Code::NotFound, resource(*object, reference)),
+            ApiError::Exists { object, name } => (Code::AlreadyExists, resource(*object, name)),
+            ApiError::Conflict { object, reference } => {
+                (Code::Aborted, resource(*object, reference))
+            }
+            ApiError::Rejected { hint, .. } => {
+                (Code::FailedPrecondition, info("REFUSED", &[("hint", hint)]))
+            }
+            ApiError::Denied { hint, .. } => {
+                (Code::PermissionDenied, info("DENIED", &[("hint", hint)]))
+            }
+            ApiError::CursorOutOfRange { oldest, .. } => {
+                let hint =
+                    format!("resume from cursor {oldest}; earlier events are no longer available");
+                (
+                    Code::OutOfRange,
+                    info("CURSOR", &[("oldest", oldest), ("hint", &hint)]),
+                )
+            }
+            ApiError::Unauthenticated(text) => return Self::unauthenticated(*text),
+            ApiError::Unimplemented(text) => return Self::unimplemented(*text),
+            ApiError::Exhausted(text) => return Self::resource_exhausted(text),
+            ApiError::Unavailable(text) => return Self::unavailable(cut(text, MESSAGE_MAX)),
+            ApiError::Internal(text) => return Self::internal(cut(text, MESSAGE_MAX)),
+        };
+        Self::with_error_details(code, cut(&error.to_string(), MESSAGE_MAX), details)
+    }
+}
+
+/// The code is `FAILED_PRECONDITION` if every problem is a reference to a missing object.
+fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
+    let all = problems.as_slice();
+    let dangling = !all.is_empty() && all.iter().all(|problem| problem.dangling);
+    let code = if dangling {
+        Code::FailedPrecondition
+    } else {
+        Code::InvalidArgument
+    };
+    let violations = all.iter().take(FIELDS_MAX).map(|problem| {
+        let text = match problem.remedy.as_str() {
+            "" => problem.message.clone(),
+            remedy => format!("{}; {remedy}", problem.message),
+        };
+        // The CLI prints the remedy on its own line.
+        let remedy = (!problem.remedy.is_empty()).then(|| LocalizedMessage {
+            locale: "en".to_owned(),
+            message: cut(&problem.remedy, FIELD_TEXT_MAX),
+        });
+        FieldViolation {
+            field: cut(&problem.field, FIELD_TEXT_MAX),
+            description: cut(&text, FIELD_TEXT_MAX),
+            reason: String::new(),
+            localized_message: remedy,
+        }
+    });
+    let mut details = ErrorDetails::with_bad_request(violations.collect::<Vec<_>>());
+    if dangling {
+        details.set_error_info("DANGLING_REFERENCE", DOMAIN, HashMap::new());
+    }
+    (code, details)
+}
+
+/// An `ErrorInfo` with the metadata that is not empty.
+fn info(reason: &str, metadata: &[(&str, &str)]) -> ErrorDetails {
+    let metadata = metadata.iter().filter(|(_, value)| !value.is_empty());
+    let metadata: HashMap<_, _> = metadata
+        .map(|(key, value)| ((*key).to_owned(), cut(value, FIELD_TEXT_MAX)))
+        .collect();
+    ErrorDetails::with_error_info(reason, DOMAIN, metadata)
+}
+
+fn resource(object: Object, reference: &str) -> ErrorDetails {
+    ErrorDetails::with_resource_info(object.as_str(), cut(reference, FIELD_TEXT_MAX), "", "")
+}
+
+fn cut(text: &str, max: usize) -> String {
+    if text.len() <= max {
+        return text.to_owned();
+    }
+    let mut end = max;
+    while !text.is_char_boundary(end) {
+        end -= 1;
+    }
+    format!("{}…", &text[..end])
+}
