@@ -1,13 +1,14 @@
 //! Compiles the `.proto` files with protox, so that no protoc is needed.
 //!
 //! Every file below `vigilmon/` is taken. The public ones also go, without comments, into the
-//! descriptor set that reflection serves; what only the store writes stays out of it.
+//! descriptor set that reflection serves; what only the store writes stays out of it. Their comments
+//! go into a separate file, from which the `json` module takes its descriptions.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use prost::Message;
-use protox::prost_reflect::prost_types::FileDescriptorSet;
+use protox::prost_reflect::prost_types::{FileDescriptorProto, FileDescriptorSet};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     for input in ["build.rs", "vigilmon"] {
@@ -22,11 +23,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     public
         .file
         .retain(|file| !file.package().starts_with("vigilmon.store"));
+    let comments: String = public.file.iter().map(comment_lines).collect();
     for file in &mut public.file {
         file.source_code_info = None;
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo sets OUT_DIR")?);
     fs::write(out.join("descriptors.binpb"), public.encode_to_vec())?;
+    fs::write(out.join("comments.txt"), comments)?;
     fs::write(out.join("requests.rs"), request_impls(&public))?;
 
     tonic_prost_build::configure()
@@ -55,6 +58,42 @@ fn request_impls(public: &FileDescriptorSet) -> String {
             format!("impl Request for v1::{name} {{ fn project(&self) -> &str {{ {project} }} }}\n")
         });
     impls.collect()
+}
+
+/// One line per documented element of our files: its full name and the paragraphs of its comment,
+/// separated by tabs.
+fn comment_lines(file: &FileDescriptorProto) -> String {
+    let ours = file
+        .source_code_info
+        .iter()
+        .filter(|_| file.package() == "vigilmon.v1");
+    let lines = ours.flat_map(|info| &info.location).filter_map(|location| {
+        let comment = location.leading_comments.as_ref()?;
+        let path: Vec<usize> = location.path.iter().map(|part| *part as usize).collect();
+        // The constants are field numbers in `descriptor.proto`.
+        let name = match path[..] {
+            [4, message] => file.message_type[message].name().to_owned(),
+            [4, message, 2, field] => {
+                let message = &file.message_type[message];
+                format!("{}.{}", message.name(), message.field[field].name())
+            }
+            [5, index] => file.enum_type[index].name().to_owned(),
+            [5, index, 2, value] => file.enum_type[index].value[value].name().to_owned(),
+            [6, service] => file.service[service].name().to_owned(),
+            [6, service, 2, method] => {
+                let service = &file.service[service];
+                format!("{}.{}", service.name(), service.method[method].name())
+            }
+            _ => return None,
+        };
+        let lines: Vec<&str> = comment.lines().map(str::trim).collect();
+        let paragraphs = lines
+            .split(|line| line.is_empty())
+            .map(|lines| lines.join(" "));
+        let text = paragraphs.collect::<Vec<_>>().join("\t");
+        Some(format!("{}.{name}\t{text}\n", file.package()))
+    });
+    lines.collect()
 }
 
 /// All `.proto` files below a folder.

@@ -5,7 +5,12 @@
 //! it is converted, and nothing behind that sees an `Option` that must not be empty.
 #![warn(missing_docs)]
 
+use std::sync::LazyLock;
+
+use prost_reflect::DescriptorPool;
+
 pub mod convert;
+pub mod json;
 pub mod keys;
 pub mod limits;
 pub mod proxy;
@@ -50,3 +55,8 @@ include!(concat!(env!("OUT_DIR"), "/requests.rs"));
 /// The encoded `FileDescriptorSet` of the public packages, for reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] =
     include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.binpb"));
+
+/// [`FILE_DESCRIPTOR_SET`], decoded on first use.
+static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
+    DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("the build script wrote valid descriptors")
+});

@@ -4,17 +4,12 @@
 //! A named field that is absent becomes absent, and so gets its default like any other. The fields
 //! are found in the descriptors: no list of them is kept here.
 
-use std::sync::LazyLock;
-
 use prost::Message;
-use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, ReflectMessage, Value};
+use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value};
 use vigilmon_common::problem::Problems;
 
 use super::cut;
-
-static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
-    DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("our build wrote the descriptors")
-});
+use crate::DESCRIPTORS;
 
 /// The paths of a mask; of an empty one what is given, of `name` and `spec`.
 pub(super) fn paths<'a>(mask: &'a [String], name: &str, has_spec: bool) -> Vec<&'a str> {

@@ -1,0 +1,339 @@
+//! Converts JSON values and URL parameters to encoded messages, and reports every invalid key.
+//!
+//! A problem never repeats a value, because any value could be a secret.
+
+use std::fmt;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use prost::Message as _;
+use serde_json::Value;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::scalar;
+
+use super::Object;
+use super::tables::{Field, Kind, Message};
+use super::wire::{put_bytes, put_varint};
+
+/// Limits the size of an error response and the time spent on suggestions.
+pub(super) const PROBLEMS_MAX: usize = 100;
+
+/// The number of characters of a caller's key that a problem repeats.
+const KEY_SHOWN_MAX: usize = 64;
+
+/// The longest protobuf duration, 10,000 years.
+pub(super) const SECONDS_MAX: u64 = 315_576_000_000;
+
+impl Message {
+    /// Encodes a JSON object as this message. Invalid keys are reported and left out, so that the
+    /// caller can still validate the others.
+    pub fn read(self, value: &Value, problems: &mut Problems) -> Vec<u8> {
+        read_object(self, value, Path::Root, problems)
+    }
+
+    /// Reports a top-level key or query parameter that this message does not have.
+    pub fn unknown_key(self, key: &str, problems: &mut Problems) {
+        unknown_key(self, key, Path::Root, problems);
+    }
+
+    /// The update mask for a PATCH body: the protobuf paths of the keys that are present, even if
+    /// they are null. Output-only keys and `etag` are left out.
+    #[must_use]
+    pub fn mask(self, value: &Value) -> Vec<String> {
+        let mut paths = Vec::new();
+        for field in self.fields() {
+            let Some(given) = value.get(field.json_name) else {
+                continue;
+            };
+            let is_set = |other: &Field| !value[other.json_name].is_null();
+            let is_superseded = given.is_null() && field.alternatives().any(is_set);
+            if field.is_output_only() || field.name == "etag" || is_superseded {
+                continue;
+            }
+            match field.maskable() {
+                Some(message) if given.is_object() => {
+                    let below = message.mask(given).into_iter();
+                    paths.extend(below.map(|path| format!("{}.{path}", field.name)));
+                }
+                _ => paths.push(field.name.to_owned()),
+            }
+        }
+        paths
+    }
+
+    /// Converts a protobuf path such as `then[1].after` to its JSON form. Unknown parts are kept.
+    #[must_use]
+    pub fn json_path(self, path: &str) -> String {
+        let mut message = Some(self);
+        let parts = path.split('.').map(|part| {
+            let (name, index) = part.split_at(part.find('[').unwrap_or(part.len()));
+            let field = message.and_then(|message| message.field(name));
+            message = field.and_then(Field::message);
+            format!("{}{index}", field.map_or(name, |field| field.json_name))
+        });
+        parts.collect::<Vec<_>>().join(".")
+    }
+}
+
+impl Field {
+    /// Appends an encoded message to `out` as the value of this field.
+    pub fn wrap(&self, message: &[u8], out: &mut Vec<u8>) {
+        put_bytes(self.number, message, out);
+    }
+
+    /// Appends a JSON value to `out` as this field, and reports problems under `path`.
+    pub fn read(&self, value: &Value, path: &str, out: &mut Vec<u8>, problems: &mut Problems) {
+        read_field(self, value, Path::Key(&Path::Root, path), out, problems);
+    }
+
+    /// Appends a path or query parameter to `out` as this field. For a list or a map, `text` is one
+    /// element or one `key=value` pair.
+    pub fn read_parameter(&self, text: &str, out: &mut Vec<u8>, problems: &mut Problems) {
+        let path = Path::Key(&Path::Root, self.json_name);
+        let trimmed = text.trim();
+        let parsed = match self.kind {
+            Kind::Bool => scalar::truth(trimmed).ok().map(Value::from),
+            Kind::Integer { .. } | Kind::Double | Kind::Duration => {
+                trimmed.parse().ok().map(Value::Number)
+            }
+            // An unescaped `+` before the UTC offset arrives as a space.
+            Kind::Timestamp => trimmed
+                .split_at_checked("2026-01-01T".len())
+                .map(|(date, time)| format!("{date}{}", time.replace(' ', "+")).into()),
+            Kind::Map => {
+                let Some((key, value)) = text.split_once('=') else {
+                    let remedy = format!("use `{}=KEY=VALUE`", self.json_name);
+                    return report(path, "must be a key and a value", &remedy, problems);
+                };
+                return put_entry(self, key.trim(), value.trim(), out);
+            }
+            _ => None,
+        };
+        let value = parsed.unwrap_or_else(|| text.into());
+        read_value(self, &value, path, out, problems);
+    }
+}
+
+/// The location of a value, which is formatted only if the value is invalid.
+#[derive(Clone, Copy)]
+enum Path<'a> {
+    Root,
+    Key(&'a Path<'a>, &'a str),
+    Index(&'a Path<'a>, usize),
+}
+
+impl fmt::Display for Path<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Path::Root => f.write_str("body"),
+            Path::Key(Path::Root, key) => f.write_str(&shortened(key)),
+            Path::Key(parent, key) => write!(f, "{parent}.{}", shortened(key)),
+            Path::Index(parent, index) => write!(f, "{parent}[{index}]"),
+        }
+    }
+}
+
+fn shortened(key: &str) -> String {
+    let printable = |c: char| if c.is_control() { '\u{fffd}' } else { c };
+    key.chars().take(KEY_SHOWN_MAX).map(printable).collect()
+}
+
+fn is_full(problems: &Problems) -> bool {
+    problems.as_slice().len() >= PROBLEMS_MAX
+}
+
+fn report(path: Path<'_>, message: &str, remedy: &str, problems: &mut Problems) {
+    if !is_full(problems) {
+        problems.add(path.to_string(), message, remedy);
+    }
+}
+
+fn unknown_key(message: Message, key: &str, parent: Path<'_>, problems: &mut Problems) {
+    if is_full(problems) {
+        return;
+    }
+    let fields = message.fields().iter();
+    let names = fields.filter(|field| !field.is_output_only());
+    let names: Vec<&str> = names.map(|field| field.json_name).collect();
+    let given = shortened(key).to_lowercase();
+    let scores = names
+        .iter()
+        .map(|name| (strsim::jaro_winkler(&given, name), name));
+    let remedy = match scores.max_by(|a, b| a.0.total_cmp(&b.0)) {
+        Some((score, name)) if score > 0.8 => format!("did you mean `{name}`?"),
+        Some(_) => format!("valid keys are {}", names.join(", ")),
+        None => "remove it".to_owned(),
+    };
+    report(Path::Key(&parent, key), "unknown key", &remedy, problems);
+}
+
+fn read_object(
+    message: Message,
+    value: &Value,
+    path: Path<'_>,
+    problems: &mut Problems,
+) -> Vec<u8> {
+    let mut out = Vec::new();
+    let Some(object) = value.as_object() else {
+        report(path, "must be an object", "", problems);
+        return out;
+    };
+    for (key, value) in object {
+        if message.table().ignored.contains(&key.as_str()) {
+            continue;
+        }
+        let Some(field) = message.fields().iter().find(|field| field.json_name == key) else {
+            unknown_key(message, key, path, problems);
+            continue;
+        };
+        let path = Path::Key(&path, key);
+        if let Some(other) = earlier_alternative(field, object)
+            && !value.is_null()
+        {
+            let text = format!("cannot be combined with `{}`", other.json_name);
+            report(path, &text, "remove one of them", problems);
+            // Only the problems of the second member are of interest.
+            read_field(field, value, path, &mut Vec::new(), problems);
+        } else {
+            read_field(field, value, path, &mut out, problems);
+        }
+    }
+    out
+}
+
+/// A member of the same `oneof` that has a lower number and is set in `object`.
+fn earlier_alternative(field: &Field, object: &Object) -> Option<&'static Field> {
+    field.alternatives().find(|other| {
+        let value = object.get(other.json_name).unwrap_or(&Value::Null);
+        other.number < field.number && !other.is_output_only() && !value.is_null()
+    })
+}
+
+fn read_field(
+    field: &Field,
+    value: &Value,
+    path: Path<'_>,
+    out: &mut Vec<u8>,
+    problems: &mut Problems,
+) {
+    match value {
+        Value::Null => {}
+        Value::Array(elements) if field.repeated => {
+            for (index, element) in elements.iter().enumerate() {
+                read_value(field, element, Path::Index(&path, index), out, problems);
+            }
+        }
+        _ if field.repeated => report(path, "must be an array", "", problems),
+        _ => read_value(field, value, path, out, problems),
+    }
+}
+
+/// Reads a singular field, a map or one element of a list.
+fn read_value(
+    field: &Field,
+    value: &Value,
+    path: Path<'_>,
+    out: &mut Vec<u8>,
+    problems: &mut Problems,
+) {
+    match (field.kind, value) {
+        // An invalid element becomes an empty message, so that later ones keep their indexes.
+        (Kind::Message(message), _) if value.is_object() || field.repeated => {
+            field.wrap(&read_object(message, value, path, problems), out);
+        }
+        (Kind::Map, Value::Object(entries)) => {
+            for (key, value) in entries {
+                match value.as_str() {
+                    Some(value) => put_entry(field, key, value, out),
+                    None => report(Path::Key(&path, key), "must be a string", "", problems),
+                }
+            }
+        }
+        _ => {
+            if put_scalar(field, value, out).is_none() && !is_full(problems) {
+                let (message, remedy) = expectation(field.kind);
+                report(path, &message, remedy, problems);
+            }
+        }
+    }
+}
+
+fn put_entry(field: &Field, key: &str, value: &str, out: &mut Vec<u8>) {
+    let mut entry = Vec::new();
+    put_bytes(1, key.as_bytes(), &mut entry);
+    put_bytes(2, value.as_bytes(), &mut entry);
+    field.wrap(&entry, out);
+}
+
+/// Returns `None` and writes nothing if the value is invalid.
+fn put_scalar(field: &Field, value: &Value, out: &mut Vec<u8>) -> Option<()> {
+    let number = field.number;
+    match field.kind {
+        Kind::Bool => put_varint(number, value.as_bool()?.into(), out),
+        Kind::Integer { min, max } => {
+            let range = i128::from(min)..=i128::from(max);
+            let integer = integer(value).filter(|integer| range.contains(integer))?;
+            // Negative integers are encoded in two's complement.
+            put_varint(number, integer as u64, out);
+        }
+        Kind::Double => prost::encoding::double::encode(number, &value.as_f64()?, out),
+        Kind::String => field.wrap(value.as_str()?.as_bytes(), out),
+        Kind::Bytes => field.wrap(&BASE64_STANDARD.decode(value.as_str()?.trim()).ok()?, out),
+        Kind::Duration => {
+            let range = 0.0..=SECONDS_MAX as f64;
+            let seconds = value.as_f64().filter(|seconds| range.contains(seconds))?;
+            // Finer digits are floating-point noise. A positive value must not become 0, which
+            // often means "disabled".
+            let micros = ((seconds * 1e6).round() as u64).max(u64::from(seconds > 0.0));
+            let duration = crate::convert::duration(std::time::Duration::from_micros(micros));
+            field.wrap(&duration.encode_to_vec(), out);
+        }
+        Kind::Timestamp => {
+            let time: jiff::Timestamp = value.as_str()?.trim().parse().ok()?;
+            let mut timestamp = prost_types::Timestamp {
+                seconds: time.as_second(),
+                nanos: time.subsec_nanosecond(),
+            };
+            timestamp.normalize();
+            field.wrap(&timestamp.encode_to_vec(), out);
+        }
+        Kind::Enum(table) => {
+            let (name, mut values) = (value.as_str()?.trim(), table.values.iter());
+            let value = values.find(|value| value.json_name.eq_ignore_ascii_case(name))?;
+            put_varint(number, value.number, out);
+        }
+        Kind::Message(_) | Kind::Map => return None,
+    }
+    Some(())
+}
+
+/// Also accepts `60.0`, which JSON does not distinguish from `60`.
+fn integer(value: &Value) -> Option<i128> {
+    let number = value.as_number()?;
+    let whole = || number.as_f64().filter(|float| float.fract() == 0.0);
+    number.as_i128().or_else(|| Some(whole()? as i128))
+}
+
+/// The message and remedy for an invalid value.
+fn expectation(kind: Kind) -> (String, &'static str) {
+    match kind {
+        Kind::Bool => ("must be true or false".into(), ""),
+        Kind::Integer { min, max } => (format!("must be an integer from {min} to {max}"), ""),
+        Kind::Double => ("must be a number".into(), ""),
+        Kind::String => ("must be a string".into(), ""),
+        Kind::Bytes => ("must be a base64 string".into(), ""),
+        Kind::Duration => (
+            "must be a number of seconds, from 0 to 10,000 years".into(),
+            "use a number such as 60 or 2.5",
+        ),
+        Kind::Timestamp => (
+            "must be an RFC 3339 timestamp".into(),
+            "use a time such as 2027-03-28T02:30:00Z",
+        ),
+        Kind::Enum(table) => {
+            let names = table.values.iter();
+            let names: Vec<_> = names.map(|v| format!("\"{}\"", v.json_name)).collect();
+            (format!("must be one of {}", names.join(", ")), "")
+        }
+        Kind::Message(_) | Kind::Map => ("must be an object".into(), ""),
+    }
+}
