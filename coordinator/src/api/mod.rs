@@ -26,6 +26,7 @@ use crate::web_sessions::WebSessions;
 #[macro_use]
 mod delegate;
 
+pub(crate) mod access;
 mod context;
 mod error;
 mod filter;

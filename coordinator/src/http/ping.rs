@@ -10,7 +10,6 @@
 //! URL is a secret.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,17 +25,16 @@ use http_body_util::Full;
 use hyper::body::Body;
 use tokio::time::timeout;
 use vigilmon_common::heartbeat::{
-    AGENT_MAX, HeartbeatDraft, Method, Report, Signal, Unclear, failure_message, is_slug,
-    output_excerpt, stored_output,
+    AGENT_MAX, Method, Report, Signal, Unclear, failure_message, is_slug, output_excerpt,
+    stored_output,
 };
 
-use crate::engine::{
-    Actor, CREATED_BY, CommandError, Handle, InFlightPing, IntakeStatus, PingRefusal, PingRequest,
-    PingTarget, SlugRefusal,
+use crate::api::access::ping::{
+    CommandError, InFlightPing, IntakeStatus, PingAccess, PingRefusal, PingRequest, PingTarget,
+    SlugRefusal,
 };
-use crate::metrics::{HttpMetrics, PingCounters};
+use crate::metrics::HttpMetrics;
 use crate::secret::SecretKey;
-use crate::token;
 
 mod body;
 mod buffered;
@@ -49,9 +47,6 @@ use call::{Call, Ending, Whose, asks_to_create};
 const STORED_WITHIN: Duration = Duration::from_secs(10);
 /// After so many seconds a client may try again.
 const AGAIN_AFTER: HeaderValue = HeaderValue::from_static("5");
-/// What a heartbeat that a ping makes expects: a job a day.
-const MADE_EVERY: Duration = Duration::from_secs(24 * 3600);
-const MADE_GRACE: Duration = Duration::from_secs(3600);
 
 const METHODS: &str = "GET, HEAD, POST, PUT";
 const BAD_SIGNAL: &str =
@@ -65,7 +60,7 @@ const NO_SLUG: &str = "unknown heartbeat slug; add ?create=1 to create the heart
 pub struct Pings(Arc<Inner>);
 
 struct Inner {
-    engine: Handle,
+    access: PingAccess,
     key: SecretKey,
 }
 
@@ -104,18 +99,19 @@ enum No {
 impl Pings {
     /// Pings go to this engine; tokens of heartbeats that they make are sealed with this key.
     #[must_use]
-    pub fn new(engine: Handle, key: SecretKey) -> Self {
-        Self(Arc::new(Inner { engine, key }))
+    pub fn new(engine: impl Into<PingAccess>, key: SecretKey) -> Self {
+        let access = engine.into();
+        Self(Arc::new(Inner { access, key }))
     }
 
     /// Where the server says whether pings can come in.
     pub(super) fn intake(&self) -> IntakeStatus {
-        self.0.engine.intake().clone()
+        self.0.access.intake().clone()
     }
 
     /// What the server counts.
     pub(super) fn counters(&self) -> Arc<HttpMetrics> {
-        Arc::clone(&self.0.engine.metrics().http)
+        Arc::clone(self.0.access.http_metrics())
     }
 
     /// Whether a request at this path is for here.
@@ -162,10 +158,10 @@ impl Pings {
         let found = match &call.whose {
             Whose::Token(token) => self
                 .0
-                .engine
+                .access
                 .find_ping(token)
                 .ok_or(SlugRefusal::UnknownKey),
-            Whose::Slug { key, slug } => self.0.engine.find_slug(key, slug),
+            Whose::Slug { key, slug } => self.0.access.find_slug(key, slug),
             Whose::Nobody => Err(SlugRefusal::UnknownKey),
         };
         // To who has no right here nothing else is said.
@@ -197,7 +193,7 @@ impl Pings {
             return Err(No::Method("POST"));
         }
         Ok(Begun {
-            ping: self.0.engine.begin_ping(target.id),
+            ping: self.0.access.begin_ping(target.id),
             signal,
             report: Report::of_query(query),
             method,
@@ -210,34 +206,15 @@ impl Pings {
         if !is_slug(slug) {
             return Err(malformed(BAD_SLUG));
         }
-        let (label, value) = CREATED_BY;
-        let draft = HeartbeatDraft {
-            name: Some(slug.to_owned()),
-            every: Some(MADE_EVERY),
-            grace: Some(MADE_GRACE),
-            labels: Some(BTreeMap::from([(label.to_owned(), value.to_owned())])),
-            ..HeartbeatDraft::default()
-        };
-        let (_, token) = token::for_pings(&self.0.key);
-        let engine = &self.0.engine;
-        let error = match engine
-            .create_heartbeat(Actor::slug_ping(), draft, token)
-            .await
-        {
-            Ok(made) => {
-                let target = PingTarget {
-                    id: made.id,
-                    post_only: made.spec.post_only,
-                };
-                return Ok((target, true));
-            }
+        let error = match self.0.access.create_heartbeat(slug, &self.0.key).await {
+            Ok(target) => return Ok((target, true)),
             Err(error) => error,
         };
         let text = error.to_string();
         Err(match error {
             // By this name, or by another that has this slug.
             CommandError::Exists { .. } | CommandError::Invalid(_) => {
-                match engine.find_slug(key, slug) {
+                match self.0.access.find_slug(key, slug) {
                     Ok(target) => return Ok((target, false)),
                     Err(_) => No::Refused(StatusCode::CONFLICT, text.into()),
                 }
@@ -279,7 +256,7 @@ impl Pings {
             body_size,
             message,
         };
-        let stored = self.0.engine.ping(begun.ping, request);
+        let stored = self.0.access.ping(begun.ping, request);
         match timeout(STORED_WITHIN, stored).await {
             Ok(Ok(())) => Ok(Counted {
                 made: begun.made,
@@ -292,7 +269,7 @@ impl Pings {
     }
 
     fn count(&self, no: &No) {
-        let counters: &PingCounters = &self.0.engine.metrics().heartbeats.pings;
+        let counters = self.0.access.counters();
         match no {
             No::Unknown => counters.unknown.inc(),
             No::Method(_) | No::Refused(..) => counters.refused.inc(),

@@ -1,0 +1,68 @@
+//! Access for jobs that ping heartbeats. The token or ping key in the URL is the credential.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::heartbeat::HeartbeatDraft;
+use vigilmon_common::id::MonitorId;
+
+use crate::engine::{Actor, CREATED_BY};
+pub(crate) use crate::engine::{
+    CommandError, InFlightPing, IntakeStatus, PingRefusal, PingRequest, PingTarget, SlugRefusal,
+};
+use crate::metrics::{HttpMetrics, PingCounters};
+use crate::secret::SecretKey;
+use crate::token;
+
+/// A heartbeat that is created by a ping expects a daily job.
+const CREATED_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+const CREATED_GRACE: Duration = Duration::from_secs(3600);
+
+access! {
+    /// Records pings and creates heartbeats by slug.
+    pub struct PingAccess;
+}
+
+impl PingAccess {
+    delegate! {
+        pub(crate) fn intake() -> &IntakeStatus;
+        pub(crate) fn find_ping(token: &str) -> Option<PingTarget>;
+        pub(crate) fn find_slug(key: &str, slug: &str) -> Result<PingTarget, SlugRefusal>;
+        pub(crate) fn begin_ping(heartbeat: MonitorId) -> InFlightPing;
+    }
+
+    delegate! {
+        pub(crate) async fn ping(ping: InFlightPing, request: PingRequest) -> Result<(), PingRefusal>;
+    }
+
+    pub(crate) fn http_metrics(&self) -> &Arc<HttpMetrics> {
+        &self.engine().metrics().http
+    }
+
+    pub(crate) fn counters(&self) -> &PingCounters {
+        &self.engine().metrics().heartbeats.pings
+    }
+
+    /// Creates the heartbeat for a slug. `key` encrypts its ping token.
+    pub(crate) async fn create_heartbeat(
+        &self,
+        slug: &str,
+        key: &SecretKey,
+    ) -> Result<PingTarget, CommandError> {
+        let (label, value) = CREATED_BY;
+        let draft = HeartbeatDraft {
+            name: Some(slug.to_owned()),
+            every: Some(CREATED_INTERVAL),
+            grace: Some(CREATED_GRACE),
+            labels: Some(BTreeMap::from([(label.to_owned(), value.to_owned())])),
+            ..HeartbeatDraft::default()
+        };
+        let (by, (_, token)) = (Actor::slug_ping(), token::for_pings(key));
+        let created = self.engine().create_heartbeat(by, draft, token).await?;
+        Ok(PingTarget {
+            id: created.id,
+            post_only: created.spec.post_only,
+        })
+    }
+}
