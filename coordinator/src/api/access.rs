@@ -24,4 +24,5 @@ macro_rules! access {
     };
 }
 
+pub(crate) mod agent;
 pub(crate) mod ping;

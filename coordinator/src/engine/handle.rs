@@ -27,6 +27,7 @@ mod uptime;
 
 pub(crate) use answers::Answers;
 pub use answers::{CheckRow, CheckTarget};
+pub(crate) use door::HandedOver;
 pub use past::IncidentPlace;
 pub use status_pages::Standing;
 pub use uptime::{UptimeLately, Watched};

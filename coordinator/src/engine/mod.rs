@@ -47,6 +47,7 @@ pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
 pub(crate) use fleet::DEFAULT_PROJECT;
 pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, OVERLAP_DEFAULT, OVERLAP_MAX};
+pub(crate) use handle::HandedOver;
 pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, Standing, UptimeLately, Watched};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;

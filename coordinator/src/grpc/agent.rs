@@ -26,8 +26,7 @@ use vigilmon_proto::v1::agent_service_server::AgentService;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::error;
-use crate::engine::Handle;
-use crate::store::AgentTokenRecord;
+use crate::api::access::agent::{AgentAccess, AgentTokenRecord};
 
 mod backfill;
 mod stream;
@@ -44,7 +43,7 @@ pub struct AgentSessions {
 }
 
 struct Service {
-    engine: Handle,
+    access: AgentAccess,
     tasks: Supervisor,
     fences: Mutex<Fences>,
     live: Mutex<HashMap<SessionId, Live>>,
@@ -63,10 +62,10 @@ impl AgentSessions {
     /// A service to `engine`. Its sessions run on `tasks` and end, everything acked that came, when
     /// those are asked to stop.
     #[must_use]
-    pub fn new(engine: Handle, tasks: Supervisor) -> Self {
+    pub fn new(engine: impl Into<AgentAccess>, tasks: Supervisor) -> Self {
         Self {
             inner: Arc::new(Service {
-                engine,
+                access: engine.into(),
                 tasks,
                 fences: Mutex::default(),
                 live: Mutex::default(),
@@ -85,7 +84,7 @@ impl Service {
             .ok()
             .and_then(|text| text.split_once(' '))
             .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
-            .and_then(|(_, token)| self.engine.agent_token(token.trim()))
+            .and_then(|(_, token)| self.access.agent_token(token.trim()))
             .ok_or_else(|| {
                 error::unauthenticated(
                     "this agent token is unknown, expired or revoked; if it is not waiting to be \

@@ -17,8 +17,8 @@ use vigilmon_proto::v1::backfill_message::Message;
 use vigilmon_runtime::fault;
 
 use super::{Service, first, malformed};
+use crate::api::access::agent::AgentTokenRecord;
 use crate::grpc::error;
-use crate::store::AgentTokenRecord;
 
 type Outbound = mpsc::Sender<Result<v1::Ack, Status>>;
 
@@ -63,7 +63,7 @@ async fn fill(
                 "every message after `open` must be `results`",
             ));
         };
-        if !service.engine.is_live(judge.agent, session) {
+        if !service.access.is_live(judge.agent, session) {
             return Err(over());
         }
         let came = batch.first_seq;
@@ -87,7 +87,7 @@ async fn judge(
     session: SessionId,
 ) -> Result<Judge, Status> {
     let live = service.live().get(&session).cloned().ok_or_else(over)?;
-    if live.token != token.id || !service.engine.is_live(live.agent, session) {
+    if live.token != token.id || !service.access.is_live(live.agent, session) {
         return Err(over());
     }
     let (ask, answer) = oneshot::channel();
@@ -101,15 +101,15 @@ async fn store(
     judge: &Judge,
     wire: v1::ResultBatch,
 ) -> Result<Ack, Status> {
-    let now = service.engine.clock().now();
+    let now = service.access.clock().now();
     let batch = batch_from_wire(wire, judge.agent, now);
     let batch = batch.map_err(|invalid| malformed(&invalid))?;
     let seq = batch.end_seq() - 1;
     let mut refused = Vec::new();
-    let accepts = |monitor| service.engine.is_checked_from(monitor, region);
+    let accepts = |monitor| service.access.is_checked_from(monitor, region);
     let usable = judge.usable_for(accepts, batch, now, &mut refused);
     if !usable.is_empty() {
-        let stored = service.engine.backfill(region, usable).await;
+        let stored = service.access.backfill(region, usable).await;
         stored.map_err(error::status)?;
     }
     Ok(Ack {

@@ -30,9 +30,8 @@ use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::{fault, random};
 
 use super::{Live, Service, first, malformed, refused};
-use crate::engine::{Arrival, CommandError, SESSION_QUEUE, ToAgent};
+use crate::api::access::agent::{AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent};
 use crate::grpc::error;
-use crate::store::AgentTokenRecord;
 
 /// Batches of one agent that may be on their way to the disk; more wait on the stream.
 const BATCHES_ON_THEIR_WAY: usize = 64;
@@ -60,7 +59,7 @@ pub(super) async fn serve(
         let (agent, id) = (session.agent, session.id);
         let ended = session.run(effects).await;
         service.live().remove(&id);
-        service.engine.disconnect(agent, id).await;
+        service.access.disconnect(agent, id).await;
         ended
     };
     if let Err(status) = served.await {
@@ -75,7 +74,7 @@ async fn hello(
     inbound: &mut Streaming<v1::AgentMessage>,
 ) -> Result<Hello, Status> {
     let wire = first(inbound, "Hello").await?;
-    let now = service.engine.clock().now();
+    let now = service.access.clock().now();
     let nobody_yet = AgentId::from_bytes([0; 16]);
     match agent_message_from_wire(wire, nobody_yet, now) {
         Ok(AgentMessage::Hello(hello)) => Ok(hello),
@@ -124,7 +123,7 @@ impl Session {
     ) -> Result<(Self, Vec<Effect>), Status> {
         let protocol = admission::check(&hello, &token.region).map_err(|r| refused(&r))?;
         admission::check_name(&hello.name, token.agent_name.as_ref()).map_err(|r| refused(&r))?;
-        let clock = service.engine.clock();
+        let clock = service.access.clock();
         let steps = ClockSteps::new(Arc::clone(clock));
         let (at, bytes) = random::for_id(clock.now());
         let arrival = Arrival {
@@ -140,7 +139,7 @@ impl Session {
         let admitted = service.fences().admit(agent, hello.boot);
         admitted.map_err(|r| refused(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
-        let assignment = service.engine.connect(arrival, to_session).await;
+        let assignment = service.access.connect(arrival, to_session).await;
         let assignment = assignment.map_err(|failure| match failure {
             // The agent or its token was revoked. Agents log only the message, not the hint.
             CommandError::Refused { message, hint } => {
@@ -148,11 +147,7 @@ impl Session {
             }
             other => error::status(other),
         })?;
-        {
-            let directory = service.engine.directory().read();
-            let is_registered = |agent| directory.agents().contains_key(&agent);
-            service.fences().forget_removed(is_registered);
-        }
+        service.access.forget_removed(&mut service.fences());
         let (judge, judges) = mpsc::channel(1);
         let live = Live {
             agent,
@@ -188,7 +183,7 @@ impl Session {
     }
 
     fn clock(&self) -> &SharedClock {
-        self.service.engine.clock()
+        self.service.access.clock()
     }
 
     async fn run(mut self, mut effects: Vec<Effect>) -> Result<(), Status> {
@@ -247,7 +242,7 @@ impl Session {
                 let message = message.map_err(|invalid| malformed(&invalid))?;
                 if let AgentMessage::Pulse(pulse) = &message {
                     let reading = Reading::of(pulse, now);
-                    self.service.engine.record_agent_clock(self.agent, reading);
+                    self.service.access.record_agent_clock(self.agent, reading);
                 }
                 Input::Received(message)
             }
@@ -311,7 +306,7 @@ impl Session {
     }
 
     async fn perform(&mut self, effects: &mut Vec<Effect>) -> Result<ControlFlow<()>, Status> {
-        let engine = &self.service.engine;
+        let access = &self.service.access;
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(message) => send(&self.out, &message).await?,
@@ -320,19 +315,19 @@ impl Session {
                     self.on_their_way.push_back(handed_over);
                 }
                 Effect::Summary(entries) => {
-                    let heard = engine.summary(self.agent, entries).await;
+                    let heard = access.summary(self.agent, entries).await;
                     heard.map_err(error::status)?;
                 }
-                Effect::Rejected(rejects) => engine.agent_said(self.agent, None, Some(rejects)),
-                Effect::Health(health) => engine.agent_said(self.agent, Some(health), None),
+                Effect::Rejected(rejects) => access.agent_said(self.agent, None, Some(rejects)),
+                Effect::Health(health) => access.agent_said(self.agent, Some(health), None),
                 Effect::Gap(gap) => tracing::warn!(
                     agent = %self.agent, monitor = %gap.monitor, reason = gap.why.as_str(),
                     from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
                 ),
-                Effect::Answer { nonce, answer } => engine.answer(nonce, answer.map(|r| *r)),
+                Effect::Answer { nonce, answer } => access.answer(nonce, answer.map(|r| *r)),
                 Effect::WantSnapshot => {
-                    let (engine, agent) = (engine.clone(), self.agent);
-                    let fetch = async move { engine.snapshot(agent).await };
+                    let (access, agent) = (access.clone(), self.agent);
+                    let fetch = async move { access.snapshot(agent).await };
                     self.snapshot = Some(fetch.boxed());
                 }
                 Effect::ClockOff(Some(by_millis)) => {
@@ -358,7 +353,7 @@ async fn hand_over(
     if results.is_empty() {
         return Ok(Either::Left(ready(Ok(seq))));
     }
-    let handed_over = service.engine.results(region, results).await;
+    let handed_over = service.access.results(region, results).await;
     let handed_over = handed_over.map_err(error::status)?;
     let durable = async move { handed_over.durable().await.map(|()| seq) };
     Ok(Either::Right(durable.boxed()))

@@ -25,7 +25,7 @@ use vigilmon_proto::v1::agent_service_server::AgentServiceServer;
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 
 use super::*;
-use crate::engine::{self, Actor, NoopNotifier, Options};
+use crate::engine::{self, Actor, Handle, NoopNotifier, Options};
 use crate::metrics::Metrics;
 use crate::store::{ResultQuery, Stores, memory};
 
