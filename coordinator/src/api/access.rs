@@ -26,3 +26,4 @@ macro_rules! access {
 
 pub(crate) mod agent;
 pub(crate) mod ping;
+pub(crate) mod status_page;

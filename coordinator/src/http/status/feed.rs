@@ -13,7 +13,7 @@ use super::document::Document;
 use super::page::utc;
 use super::texts::Texts;
 use super::view::{Entry, View};
-use crate::engine::PublicPage;
+use crate::api::access::status_page::PublicPage;
 use crate::token;
 
 /// Most entries of a feed.

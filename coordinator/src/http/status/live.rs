@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::{PublicPages, parameter};
-use crate::engine::PublicPage;
+use crate::api::access::status_page::PublicPage;
 use crate::http::UNBUFFERED;
 
 /// Changes that come together are told together.
@@ -38,7 +38,7 @@ pub(super) fn stream(pages: &PublicPages, one: &Arc<PublicPage>, uri: &Uri) -> R
     let reader = Reader {
         known: parameter(uri, "since").unwrap_or_default(),
         page: one.page.id.to_string(),
-        changes: pages.0.engine.changes(),
+        changes: pages.0.access.changes(),
         pages: pages.clone(),
         _place: place,
     };
@@ -52,10 +52,10 @@ async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)>
     stop.run_until_cancelled_owned(async move {
         loop {
             reader.changes.mark_unchanged();
-            let one = reader.pages.0.engine.status_page(&reader.page);
+            let one = reader.pages.0.access.find(&reader.page);
             // That a page is gone is news too: who asks for it hears so.
             let mark = one.map(|one| reader.pages.current(&one).mark.clone());
-            let mark = mark.unwrap_or_else(|_| "gone".to_owned());
+            let mark = mark.unwrap_or_else(|| "gone".to_owned());
             if mark != reader.known {
                 reader.known.clone_from(&mark);
                 let event = Event::default().event("changed").data(mark);

@@ -42,7 +42,7 @@ use self::page::not_found;
 use self::texts::Texts;
 use self::view::{DAYS, View};
 use super::{Hosts, alive, forwarded_host, forwarded_hosts, host_of, named_host};
-use crate::engine::{Handle, PublicPage, Standing};
+use crate::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
 
 mod badge;
 mod cors;
@@ -65,7 +65,7 @@ const STREAMS_MAX: usize = 256;
 pub struct PublicPages(Arc<Inner>);
 
 struct Inner {
-    engine: Handle,
+    access: StatusPageAccess,
     public_url: String,
     /// Those of the dashboard.
     hosts: Arc<Hosts>,
@@ -107,14 +107,15 @@ impl PublicPages {
     /// The pages of an engine, which people reach below this URL.
     #[must_use]
     pub fn new(
-        engine: Handle,
+        engine: impl Into<StatusPageAccess>,
         public_url: &str,
         hosts: Arc<Hosts>,
         stop: CancellationToken,
     ) -> Self {
+        let access = engine.into();
         Self(Arc::new(Inner {
-            changes: engine.changes(),
-            engine,
+            changes: access.changes(),
+            access,
             public_url: public_url.to_owned(),
             hosts,
             rendered: Mutex::default(),
@@ -152,15 +153,14 @@ impl PublicPages {
         if self.0.hosts.allow(host) {
             return None;
         }
-        let directory = self.0.engine.directory().read();
-        directory.status_page_of_host(host_of(host)).cloned()
+        self.0.access.find_by_host(host_of(host))
     }
 
     /// The page as it stands now.
     fn current(&self, one: &Arc<PublicPage>) -> Arc<Rendered> {
         let inner = &self.0;
         let change = *inner.changes.borrow();
-        let now = inner.engine.clock().monotonic();
+        let now = inner.access.clock().monotonic();
         let id = one.page.id;
         let mut all = inner
             .rendered
@@ -173,7 +173,7 @@ impl PublicPages {
         {
             return Arc::clone(last);
         }
-        let standing = inner.engine.standing(&one.page.watched());
+        let standing = inner.access.standing(one);
         let last = last.filter(|last| last.standing == standing);
         if let Some(last) = last.filter(is_fresh) {
             last.seen.store(change, Ordering::Relaxed);
@@ -187,7 +187,7 @@ impl PublicPages {
             }
         };
         let rendered = Arc::new(Rendered {
-            view: View::of(one, &standing, &inner.engine),
+            view: View::of(one, &standing, &inner.access),
             one: Arc::clone(one),
             standing,
             mark,
@@ -197,8 +197,7 @@ impl PublicPages {
             summary: OnceLock::new(),
             feed: OnceLock::new(),
         });
-        let directory = inner.engine.directory().read();
-        all.retain(|id, _| directory.status_pages().contains_key(id));
+        all.retain(|id, _| inner.access.exists(*id));
         all.insert(id, Arc::clone(&rendered));
         rendered
     }
@@ -310,7 +309,7 @@ pub(super) fn router(pages: PublicPages) -> Router {
 async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     let path = request.uri().path().trim_start_matches(BELOW);
     let (slug, path) = path.split_once('/').unwrap_or((path, ""));
-    let found = pages.0.engine.directory().read().status_page(slug).cloned();
+    let found = pages.0.access.find(slug);
     cors::apply(request.method(), path, || match found {
         Some(one) => pages.answer(&one, Place::Below, path, &request),
         None => not_found(None),

@@ -21,7 +21,7 @@ use vigilmon_common::uptime::{Outage, Uptime};
 use super::document::{CACHING, Document};
 use super::texts::Texts;
 use super::view::{DAYS, Entry, View};
-use crate::engine::PublicPage;
+use crate::api::access::status_page::PublicPage;
 
 /// Outages of an entry that are listed; the bar shows them all.
 const OUTAGES_MAX: usize = 5;

@@ -5,7 +5,7 @@ use vigilmon_common::status_page::{PublicStatus, open_notice};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Daily;
 
-use crate::engine::{Handle, PublicPage, Standing};
+use crate::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
 
 /// Days that a page looks back, today among them.
 pub(super) const DAYS: u32 = 90;
@@ -31,9 +31,13 @@ pub(super) struct Entry {
 }
 
 impl View {
-    pub(super) fn of(one: &PublicPage, standing: &[Option<Standing>], engine: &Handle) -> Self {
+    pub(super) fn of(
+        one: &PublicPage,
+        standing: &[Option<Standing>],
+        access: &StatusPageAccess,
+    ) -> Self {
         let entries = one.page.entries.iter().zip(standing);
-        let entries = entries.zip(engine.daily(&one.page.watched(), DAYS));
+        let entries = entries.zip(access.daily(one, DAYS));
         // What was removed a moment ago is left out.
         let entries = entries.filter_map(|((entry, standing), daily)| {
             Some(Entry {
@@ -51,7 +55,7 @@ impl View {
         let entries: Vec<Entry> = entries.collect();
         let all: Vec<PublicStatus> = entries.iter().map(|one| one.standing.status).collect();
         Self {
-            now: engine.clock().now(),
+            now: access.clock().now(),
             measured: PublicStatus::of_all(&all, false),
             status: PublicStatus::of_all(&all, open_notice(&one.posts).is_some()),
             entries,
