@@ -31,6 +31,7 @@ mod embedded;
 mod listeners;
 mod process;
 mod provision;
+pub(crate) mod site;
 mod term;
 
 use process::Process;

@@ -25,5 +25,6 @@ macro_rules! access {
 }
 
 pub(crate) mod agent;
+pub(crate) mod health;
 pub(crate) mod ping;
 pub(crate) mod status_page;

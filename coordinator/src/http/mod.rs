@@ -9,22 +9,20 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, VARY};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, HOST, VARY};
 use axum::http::{HeaderMap, HeaderName, StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use tokio_util::sync::CancellationToken;
 use url::Url;
 use vigilmon_common::exposition::Format;
-use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::public_url::BasePath;
 
-use crate::channels::Checker;
-use crate::engine::Handle;
-use crate::secret::{OpenError, SecretKey};
+use crate::api::Gateway;
+use crate::api::access::health::HealthAccess;
+pub use crate::app::site::Site;
+use crate::app::site::ping_url;
 use crate::token;
-use crate::web_sessions::WebSessions;
 
 pub mod demo;
 mod forwarded_host;
@@ -52,27 +50,20 @@ const BODY_MAX: usize = 64 * 1024;
 /// Has nginx pass on at once what comes bit by bit; otherwise it waits until a buffer is full.
 const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
-/// What the pages know.
+/// State of the health checks and `/metrics`.
 #[derive(Clone)]
-pub struct Site {
-    /// The engine.
-    pub engine: Handle,
-    /// Whether the coordinator is ready.
-    pub readiness: Readiness,
-    /// The hosts that requests may name.
-    pub hosts: Arc<Hosts>,
-    /// Where people reach the pages.
-    pub public_url: Arc<Url>,
-    /// Who is signed in.
-    pub web_sessions: WebSessions,
-    /// Seals tokens of ping URLs, and opens them for who may see them.
-    pub key: SecretKey,
-    /// Checks and seals what users send as channels.
-    pub channels: Arc<Checker>,
-    /// What everybody may see.
-    pub status_pages: PublicPages,
-    /// Ends what would last as long as a page is open.
-    pub stop: CancellationToken,
+struct Health {
+    access: HealthAccess,
+    readiness: Readiness,
+}
+
+impl Health {
+    fn of(site: &Site) -> Self {
+        Self {
+            access: site.health_access(),
+            readiness: site.readiness.clone(),
+        }
+    }
 }
 
 /// Who sent a request, as far as the connection tells: through a proxy that is the proxy.
@@ -134,20 +125,22 @@ fn entity_tag(text: &str) -> String {
     format!("\"{}\"", digits.collect::<String>())
 }
 
-/// Where a heartbeat's job pings, below an address of ours; or why its token cannot be opened.
-fn ping_url(base: &str, key: &SecretKey, heartbeat: &Heartbeat) -> Result<String, OpenError> {
-    let mut tokens = heartbeat.tokens.iter();
-    let present = tokens.find(|token| token.until.is_none());
-    let token = key.unseal_text(present.map_or(&[], |token| &token.sealed))?;
-    Ok(format!("{}/ping/{}", base.trim_end_matches('/'), *token))
-}
-
 /// All pages.
 pub fn router(site: Site, demo: Option<demo::Demo>) -> Router {
+    router_with_gateway(site.gateway(), site, demo)
+}
+
+/// Like [`router`], with the gateway that the gRPC server also uses.
+pub(crate) fn router_with_gateway(
+    gateway: Gateway,
+    site: Site,
+    demo: Option<demo::Demo>,
+) -> Router {
+    let health = Health::of(&site);
     let guarded = Router::new()
         .route("/metrics", get(metrics))
-        .with_state(site.clone())
-        .merge(pages::router(site.clone()))
+        .with_state((gateway.clone(), health.clone()))
+        .merge(pages::router(site.clone(), gateway))
         .merge(status::router(site.status_pages.clone()));
     let guarded = match demo {
         Some(demo) => guarded.merge(demo::router(demo)),
@@ -157,11 +150,11 @@ pub fn router(site: Site, demo: Option<demo::Demo>) -> Router {
         base if base == BasePath::default() => guarded,
         base => guarded.route(&base.to_string(), get(add_slash)),
     };
-    let guarded = guarded.layer(middleware::from_fn_with_state(site.clone(), check_host));
+    let guarded = guarded.layer(middleware::from_fn_with_state(site.hosts, check_host));
     Router::new()
         .route("/health/live", get(live))
         .route("/health/ready", get(ready))
-        .with_state(site)
+        .with_state(health)
         .merge(guarded)
         .layer(axum::extract::DefaultBodyLimit::max(BODY_MAX))
         .layer(middleware::from_fn(bound_time))
@@ -173,7 +166,7 @@ pub fn metrics_router(site: Site) -> Router {
         .route("/metrics", get(metrics_text))
         .route("/health/live", get(live))
         .route("/health/ready", get(ready))
-        .with_state(site)
+        .with_state(Health::of(&site))
 }
 
 async fn bound_time(request: Request, next: Next) -> Response {
@@ -183,9 +176,9 @@ async fn bound_time(request: Request, next: Next) -> Response {
     }
 }
 
-async fn check_host(State(site): State<Site>, request: Request, next: Next) -> Response {
+async fn check_host(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) -> Response {
     let is_known = request.extensions().get::<KnownHost>().is_some();
-    if is_known || named_host(&request).is_some_and(|host| site.hosts.allow(host)) {
+    if is_known || named_host(&request).is_some_and(|host| hosts.allow(host)) {
         return next.run(request).await;
     }
     let text = "unknown hostname; set VIGILMON_PUBLIC_URL or --public-url to the URL that users \
@@ -207,11 +200,9 @@ pub(crate) fn alive() -> impl IntoResponse {
     axum::Json(serde_json::json!({ "status": "live" }))
 }
 
-async fn ready(State(site): State<Site>) -> impl IntoResponse {
-    let mut missing = site.readiness.missing();
-    if let Some(failure) = site.engine.stores().failure() {
-        missing.push(failure.to_string());
-    }
+async fn ready(State(health): State<Health>) -> impl IntoResponse {
+    let mut missing = health.readiness.missing();
+    missing.extend(health.access.store_failure());
     readiness_page(&missing)
 }
 
@@ -231,21 +222,19 @@ pub(crate) fn metrics_page(request: &HeaderMap, open_metrics: String) -> Respons
     (headers, format.convert(open_metrics)).into_response()
 }
 
-async fn metrics(State(site): State<Site>, headers: HeaderMap) -> Response {
-    let token = headers.get(AUTHORIZATION).and_then(|h| h.to_str().ok());
-    let token = token
-        .and_then(|header| header.split_once(' '))
-        .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
-        .and_then(|(_, token)| site.engine.api_token(token.trim()));
-    if token.is_none() {
+async fn metrics(
+    State((gateway, health)): State<(Gateway, Health)>,
+    headers: HeaderMap,
+) -> Response {
+    if gateway.authenticate(&headers).is_err() {
         let text = "metrics require an API token: send `Authorization: Bearer vtk_…`\n";
         return (StatusCode::UNAUTHORIZED, text).into_response();
     }
-    metrics_text(State(site), headers).await
+    metrics_text(State(health), headers).await
 }
 
-async fn metrics_text(State(site): State<Site>, headers: HeaderMap) -> Response {
-    match site.engine.render_metrics().await {
+async fn metrics_text(State(health): State<Health>, headers: HeaderMap) -> Response {
+    match health.access.render_metrics().await {
         Ok(text) => metrics_page(&headers, text),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
     }

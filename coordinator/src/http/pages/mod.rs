@@ -28,6 +28,7 @@ use vigilmon_runtime::random;
 
 use self::heartbeat::{actions, form, pings};
 use super::{Site, entity_tag};
+use crate::api::Gateway;
 use crate::engine::CommandError;
 use crate::web_sessions::SignedIn;
 
@@ -70,6 +71,7 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
 #[derive(Clone)]
 pub(super) struct Pages {
     site: Site,
+    gateway: Gateway,
     /// What browsers have before the paths of the routes.
     base: BasePath,
     streams: Arc<Semaphore>,
@@ -80,10 +82,11 @@ pub(super) struct Pages {
 }
 
 /// All pages of the dashboard.
-pub(super) fn router(site: Site) -> Router {
+pub(super) fn router(site: Site, gateway: Gateway) -> Router {
     let pages = Pages {
         base: BasePath::of(&site.public_url),
         site,
+        gateway,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
         charts: response_times::Charts::default(),
         boot: format!("{:x}", random::number()).into(),
