@@ -25,6 +25,7 @@ macro_rules! access {
 }
 
 pub(crate) mod agent;
+pub(crate) mod demo;
 pub(crate) mod health;
 pub(crate) mod ping;
 pub(crate) mod status_page;

@@ -3,18 +3,24 @@
 //! They hold the engine, so they are defined outside `http`. A router converts them to the types of
 //! the API layer when it is built.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use url::Url;
-use vigilmon_common::heartbeat::Heartbeat;
+use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 
+use crate::api::access::demo::DemoAccess;
 use crate::api::access::health::HealthAccess;
 use crate::api::{Api, Gateway, Surroundings};
 use crate::channels::Checker;
+use crate::demo::DemoSite;
+use crate::demo::inbox::Inbox;
 use crate::engine::Handle;
 use crate::http::{Hosts, PublicPages, Readiness};
 use crate::secret::{OpenError, SecretKey};
+use crate::token;
 use crate::web_sessions::WebSessions;
 
 /// Input of [`crate::http::router`] and [`crate::http::metrics_router`].
@@ -59,6 +65,47 @@ impl Site {
     }
 
     pub(crate) fn health_access(&self) -> HealthAccess {
+        self.engine.clone().into()
+    }
+}
+
+/// Input of the demo page.
+#[derive(Clone)]
+pub struct Demo {
+    /// The engine.
+    pub engine: Handle,
+    /// The monitored site.
+    pub site: DemoSite,
+    /// The address of the monitored site.
+    pub site_address: SocketAddr,
+    /// The coordinator's HTTP address, which the demo job pings.
+    pub http: SocketAddr,
+    /// Encrypts and decrypts ping tokens.
+    pub key: SecretKey,
+    /// Notifications that the demo channel received.
+    pub inbox: Inbox,
+    /// One permit per open event stream.
+    pub places: Arc<Semaphore>,
+    /// Ends event streams.
+    pub stop: CancellationToken,
+}
+
+impl Demo {
+    /// Generates the ping token for a new heartbeat.
+    #[must_use]
+    pub fn new_ping_token(&self) -> PingToken {
+        token::for_pings(&self.key).1
+    }
+
+    /// The ping URL of a heartbeat on this machine.
+    ///
+    /// # Errors
+    /// The key cannot decrypt the heartbeat's token.
+    pub fn ping_url(&self, heartbeat: &Heartbeat) -> Result<String, OpenError> {
+        ping_url(&format!("http://{}", self.http), &self.key, heartbeat)
+    }
+
+    pub(crate) fn access(&self) -> DemoAccess {
         self.engine.clone().into()
     }
 }

@@ -16,17 +16,15 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::View;
-use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::incident::{Incident, Standing, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
 use super::UNBUFFERED;
+use crate::api::access::demo::DemoAccess;
+pub use crate::app::site::Demo;
 use crate::demo::DemoSite;
 use crate::demo::inbox::Inbox;
-use crate::engine::{CommandError, Handle};
-use crate::secret::{OpenError, SecretKey};
-use crate::token;
 
 /// Incidents and messages that the page shows.
 const SHOWN_MAX: usize = 20;
@@ -41,45 +39,27 @@ const BEAT: Duration = Duration::from_secs(1);
 /// Only this page sends it: another site cannot without asking first, and is refused then.
 const DEED_HEADER: &str = "x-vigilmon-demo";
 
-/// What the page knows.
 #[derive(Clone)]
-pub struct Demo {
-    /// The engine.
-    pub engine: Handle,
-    /// The site that is watched.
-    pub site: DemoSite,
-    /// Where it is served.
-    pub site_address: SocketAddr,
-    /// Where we are served: its job pings there.
-    pub http: SocketAddr,
-    /// Seals tokens of ping URLs, and opens them.
-    pub key: SecretKey,
-    /// What the demonstration's channel got.
-    pub inbox: Inbox,
-    /// Places of open pages.
-    pub places: Arc<Semaphore>,
-    /// Ends what would last as long as a page is open.
-    pub stop: CancellationToken,
-}
-
-impl Demo {
-    /// What a new heartbeat's pings are known by.
-    #[must_use]
-    pub fn new_ping_token(&self) -> PingToken {
-        token::for_pings(&self.key).1
-    }
-
-    /// Where a heartbeat is pinged on this machine.
-    ///
-    /// # Errors
-    /// The key does not open its token.
-    pub fn ping_url(&self, heartbeat: &Heartbeat) -> Result<String, OpenError> {
-        super::ping_url(&format!("http://{}", self.http), &self.key, heartbeat)
-    }
+struct DemoPage {
+    access: DemoAccess,
+    site: DemoSite,
+    site_address: SocketAddr,
+    inbox: Inbox,
+    /// One permit per open event stream.
+    places: Arc<Semaphore>,
+    stop: CancellationToken,
 }
 
 /// The page and what it asks for.
 pub(super) fn router(demo: Demo) -> Router {
+    let demo = DemoPage {
+        access: demo.access(),
+        site: demo.site,
+        site_address: demo.site_address,
+        inbox: demo.inbox,
+        places: demo.places,
+        stop: demo.stop,
+    };
     Router::new()
         .route("/demo", get(page))
         .route("/demo/demo.css", get(style))
@@ -125,7 +105,7 @@ struct Whom {
 }
 
 async fn break_site(
-    State(demo): State<Demo>,
+    State(demo): State<DemoPage>,
     Query(whom): Query<Whom>,
     headers: HeaderMap,
 ) -> Response {
@@ -133,7 +113,7 @@ async fn break_site(
 }
 
 async fn mend_site(
-    State(demo): State<Demo>,
+    State(demo): State<DemoPage>,
     Query(whom): Query<Whom>,
     headers: HeaderMap,
 ) -> Response {
@@ -229,7 +209,7 @@ struct MessageShown {
     bad: bool,
 }
 
-async fn state(State(demo): State<Demo>) -> Response {
+async fn state(State(demo): State<DemoPage>) -> Response {
     match shown(&demo).await {
         Some(shown) => axum::Json(shown).into_response(),
         None => (
@@ -240,13 +220,13 @@ async fn state(State(demo): State<Demo>) -> Response {
     }
 }
 
-async fn events(State(demo): State<Demo>) -> Response {
+async fn events(State(demo): State<DemoPage>) -> Response {
     let Ok(place) = Arc::clone(&demo.places).try_acquire_owned() else {
         let text = "too many demo pages are open\n";
         return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     };
     let open = Open {
-        changes: demo.engine.changes(),
+        changes: demo.access.changes(),
         demo,
         first: true,
         _place: place,
@@ -257,7 +237,7 @@ async fn events(State(demo): State<Demo>) -> Response {
 
 /// A page that is open.
 struct Open {
-    demo: Demo,
+    demo: DemoPage,
     changes: watch::Receiver<u64>,
     first: bool,
     _place: OwnedSemaphorePermit,
@@ -280,69 +260,46 @@ async fn next(mut page: Open) -> Option<(Result<Event, Infallible>, Open)> {
 }
 
 /// `None` once the engine stops.
-async fn shown(demo: &Demo) -> Option<Shown> {
-    let heartbeats = heartbeats(&demo.engine).await.ok()?;
-    let views = demo.engine.views(None).await.ok()?;
-    let directory = demo.engine.directory().read();
-    let monitors = directory.monitors().filter_map(|monitor| {
-        let view = views.get(&monitor.id)?;
-        Some(MonitorShown {
-            name: monitor.spec.name.as_str().to_owned(),
-            target: monitor.spec.kind.target(),
-            status: view.status.as_str(),
-            since: view.since,
-            reason: view.reason.clone(),
-            required: view.required,
-            regions: regions(view, &|region| directory.display_name(region)),
-        })
+async fn shown(demo: &DemoPage) -> Option<Shown> {
+    let access = &demo.access;
+    let name = |region: &Region| access.region_name(region);
+    let heartbeats = heartbeats(access).await?;
+    let monitors = access.monitors().await.ok()?.into_iter();
+    let monitors = monitors.map(|(monitor, view)| MonitorShown {
+        name: monitor.spec.name.as_str().to_owned(),
+        target: monitor.spec.kind.target(),
+        status: view.status.as_str(),
+        since: view.since,
+        regions: regions(&view, &name),
+        reason: view.reason,
+        required: view.required,
     });
-    let incidents = demo.engine.incidents(false);
+    let incidents = access.incidents(false);
     let broken = demo.site.broken();
     Some(Shown {
         broken: broken.everywhere,
-        broken_in: broken
-            .regions
-            .iter()
-            .map(|r| directory.display_name(r))
-            .collect(),
-        one_region: directory
-            .regions()
-            .keys()
-            .next_back()
-            .map(|region| OneRegion {
-                region: region.to_string(),
-                name: directory.display_name(region),
-            }),
+        broken_in: broken.regions.iter().map(name).collect(),
+        one_region: access.last_region().map(|region| OneRegion {
+            region: region.to_string(),
+            name: name(&region),
+        }),
         site: format!("http://{}", demo.site_address),
         monitors: monitors.collect(),
         heartbeats,
         incidents: incidents
             .iter()
             .take(SHOWN_MAX)
-            .map(|i| incident_shown(i, &|region| directory.display_name(region)))
+            .map(|i| incident_shown(i, &name))
             .collect(),
         inbox: messages(&demo.inbox),
     })
 }
 
 /// The first heartbeats by name, each with its last pings.
-async fn heartbeats(engine: &Handle) -> Result<Vec<HeartbeatShown>, CommandError> {
-    let first: Vec<Arc<Heartbeat>> = {
-        let directory = engine.directory().read();
-        directory
-            .heartbeats()
-            .take(HEARTBEATS_MAX)
-            .cloned()
-            .collect()
-    };
-    let ids = first.iter().map(|heartbeat| heartbeat.id).collect();
-    let views = engine.heartbeat_views(Some(ids)).await?;
+async fn heartbeats(access: &DemoAccess) -> Option<Vec<HeartbeatShown>> {
     let mut shown = Vec::new();
-    for heartbeat in first {
-        let Some(view) = views.get(&heartbeat.id) else {
-            continue;
-        };
-        let pings = engine.pings(heartbeat.id, PINGS_MAX).await?;
+    for (heartbeat, view) in access.heartbeats(HEARTBEATS_MAX).await.ok()? {
+        let pings = access.pings(heartbeat.id, PINGS_MAX).await.ok()?;
         let pings = pings.iter().map(|ping| PingShown {
             at: ping.at,
             signal: ping.signal.to_string(),
@@ -352,13 +309,13 @@ async fn heartbeats(engine: &Handle) -> Result<Vec<HeartbeatShown>, CommandError
             name: heartbeat.spec.name.to_string(),
             schedule: heartbeat.spec.schedule.to_string(),
             status: view.status.as_str(),
-            reason: view.reason.clone(),
+            reason: view.reason,
             last_ping_at: view.last_ping.map(|ping| ping.at),
             due_at: view.due,
             pings: pings.collect(),
         });
     }
-    Ok(shown)
+    Some(shown)
 }
 
 fn regions(view: &View, name: &dyn Fn(&Region) -> String) -> Vec<RegionShown> {
