@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use url::Url;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 
+use crate::api::access::ack::AckAccess;
 use crate::api::access::demo::DemoAccess;
 use crate::api::access::health::HealthAccess;
 use crate::api::{Api, Gateway, Surroundings};
@@ -66,6 +67,10 @@ impl Site {
 
     pub(crate) fn health_access(&self) -> HealthAccess {
         self.engine.clone().into()
+    }
+
+    pub(crate) fn ack_access(&self) -> AckAccess {
+        AckAccess::new(self.engine.clone(), self.key.clone())
     }
 }
 

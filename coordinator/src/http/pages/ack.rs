@@ -1,20 +1,17 @@
 //! The page behind a message's link. Mail scanners open links and may run scripts, so only a button
 //! that somebody presses acknowledges.
 
-use std::sync::Arc;
-
 use askama::Template;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::http::header::ACCESS_CONTROL_ALLOW_ORIGIN;
 use axum::response::{Html, IntoResponse, Response};
 use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
-use vigilmon_common::notify::ack;
 use vigilmon_common::public_url::BasePath;
 
 use super::format::When;
 use super::{Pages, failed, no, refused};
-use crate::engine::Actor;
+use crate::api::access::ack::DeadLink;
 
 #[derive(Template)]
 #[template(path = "pages/ack.html")]
@@ -26,11 +23,6 @@ struct AckPage<'a> {
     is_taken: bool,
 }
 
-enum DeadLink {
-    Unknown,
-    Over,
-}
-
 impl IntoResponse for DeadLink {
     fn into_response(self) -> Response {
         match self {
@@ -40,7 +32,7 @@ impl IntoResponse for DeadLink {
                 "This link is incomplete, or its channel was deleted.",
                 "Sign in to acknowledge the incident.",
             ),
-            Self::Over => refused(
+            Self::Resolved => refused(
                 StatusCode::GONE,
                 "This incident is resolved",
                 "It no longer needs to be acknowledged.",
@@ -51,9 +43,8 @@ impl IntoResponse for DeadLink {
 }
 
 pub(super) async fn page(State(pages): State<Pages>, Path(token): Path<String>) -> Response {
-    let found = find(&pages, &token);
-    found
-        .map(|(incident, _)| shown(&pages, &incident))
+    let link = pages.ack_links.verify(&token);
+    link.map(|link| shown(&pages, link.incident()))
         .into_response()
 }
 
@@ -64,36 +55,18 @@ pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>)
 }
 
 async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, DeadLink> {
-    let (incident, by) = find(pages, token)?;
-    if is_taken(&incident) {
-        return Ok(shown(pages, &incident));
+    let link = pages.ack_links.verify(token)?;
+    if is_taken(link.incident()) {
+        return Ok(shown(pages, link.incident()));
     }
-    let engine = &pages.site.engine;
-    Ok(
-        match engine.acknowledge(by, incident.id, String::new()).await {
-            Ok(incident) => shown(pages, &incident),
-            // It may have ended or been taken meanwhile.
-            Err(error) => match find(pages, token)? {
-                (incident, _) if is_taken(&incident) => shown(pages, &incident),
-                _ => no(&error),
-            },
+    Ok(match pages.ack_links.acknowledge(link).await {
+        Ok(incident) => shown(pages, &incident),
+        // It may have been resolved or acknowledged in the meantime.
+        Err(error) => match pages.ack_links.verify(token)?.incident() {
+            incident if is_taken(incident) => shown(pages, incident),
+            _ => no(&error),
         },
-    )
-}
-
-fn find(pages: &Pages, token: &str) -> Result<(Arc<Incident>, Actor), DeadLink> {
-    let site = &pages.site;
-    let named = ack::verify(token, |text| site.key.derive(text));
-    let (incident, channel) = named.ok_or(DeadLink::Unknown)?;
-    let incident = site.engine.incident(incident).ok();
-    let incident = incident.filter(|it| it.is_open()).ok_or(DeadLink::Over)?;
-    let directory = site.engine.directory().read();
-    let channel = directory
-        .channels()
-        .get(&channel)
-        .ok_or(DeadLink::Unknown)?;
-    let name = format!("link in {}", channel.name);
-    Ok((incident, Actor { name }))
+    })
 }
 
 fn is_taken(incident: &Incident) -> bool {

@@ -29,6 +29,7 @@ use vigilmon_runtime::random;
 use self::heartbeat::{actions, form, pings};
 use super::{Site, entity_tag};
 use crate::api::Gateway;
+use crate::api::access::ack::AckAccess;
 use crate::engine::CommandError;
 use crate::web_sessions::SignedIn;
 
@@ -72,6 +73,7 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
 pub(super) struct Pages {
     site: Site,
     gateway: Gateway,
+    ack_links: AckAccess,
     /// What browsers have before the paths of the routes.
     base: BasePath,
     streams: Arc<Semaphore>,
@@ -85,6 +87,7 @@ pub(super) struct Pages {
 pub(super) fn router(site: Site, gateway: Gateway) -> Router {
     let pages = Pages {
         base: BasePath::of(&site.public_url),
+        ack_links: site.ack_access(),
         site,
         gateway,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),

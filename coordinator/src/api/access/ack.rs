@@ -1,0 +1,58 @@
+//! Access for holders of an acknowledgement link. The signed token in the link is the credential.
+
+use std::sync::Arc;
+
+use vigilmon_common::incident::Incident;
+use vigilmon_common::notify::ack;
+
+use crate::engine::{Actor, CommandError, Handle};
+use crate::secret::SecretKey;
+
+/// Reads and acknowledges the one incident that a link refers to.
+#[derive(Clone)]
+pub(crate) struct AckAccess {
+    engine: Handle,
+    key: SecretKey,
+}
+
+/// A verified link to an open incident.
+pub(crate) struct AckLink {
+    incident: Arc<Incident>,
+    actor: Actor,
+}
+
+impl AckLink {
+    pub(crate) fn incident(&self) -> &Incident {
+        &self.incident
+    }
+}
+
+pub(crate) enum DeadLink {
+    /// The token is invalid, or its channel was deleted.
+    Unknown,
+    Resolved,
+}
+
+impl AckAccess {
+    pub(crate) const fn new(engine: Handle, key: SecretKey) -> Self {
+        Self { engine, key }
+    }
+
+    pub(crate) fn verify(&self, token: &str) -> Result<AckLink, DeadLink> {
+        let ids = ack::verify(token, |text| self.key.derive(text));
+        let (incident, channel) = ids.ok_or(DeadLink::Unknown)?;
+        let incident = self.engine.incident(incident).ok();
+        let incident = incident.filter(|it| it.is_open());
+        let incident = incident.ok_or(DeadLink::Resolved)?;
+        let directory = self.engine.directory().read();
+        let channel = directory.channels().get(&channel);
+        let name = format!("link in {}", channel.ok_or(DeadLink::Unknown)?.name);
+        let actor = Actor { name };
+        Ok(AckLink { incident, actor })
+    }
+
+    pub(crate) async fn acknowledge(&self, link: AckLink) -> Result<Incident, CommandError> {
+        let (by, id) = (link.actor, link.incident.id);
+        self.engine.acknowledge(by, id, String::new()).await
+    }
+}
