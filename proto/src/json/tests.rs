@@ -315,6 +315,13 @@ fn a_region_from_a_response_is_accepted_as_a_request() {
 }
 
 #[test]
+fn an_exported_inbox_channel_keeps_its_type() {
+    let bytes = message("Channel").read(&json!({"inbox": {}}), &mut Problems::none());
+    let kind = v1::Channel::decode(&*bytes).unwrap().kind;
+    assert_eq!(kind, Some(v1::channel::Kind::Inbox(v1::InboxChannel {})));
+}
+
+#[test]
 fn parameters_are_parsed_by_the_type_of_their_field() {
     let parse = |name: &str, parameters: &[(&str, &str)]| {
         let (request, mut out, mut problems) = (message(name), Vec::new(), Problems::none());
