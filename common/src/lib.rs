@@ -29,6 +29,7 @@ pub mod problem;
 pub mod proxy;
 pub mod public_url;
 pub mod quorum;
+pub mod rate_limit;
 pub mod redact;
 pub mod references;
 pub mod response_times;

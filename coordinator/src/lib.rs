@@ -20,6 +20,7 @@ pub mod metrics;
 pub mod notify;
 pub mod options;
 mod provision;
+mod rest;
 pub mod restore;
 pub mod secret;
 pub mod smtp;

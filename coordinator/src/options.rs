@@ -4,6 +4,7 @@
 //! layers on each other and makes values of them, `parse` are the sorts of values.
 
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -176,6 +177,14 @@ pub struct Flags {
         allow_hyphen_values = true
     )]
     pub flap_hold: Option<String>,
+    /// REST API requests allowed per token and minute; 0 disables the limit [default: 60]
+    #[arg(
+        long,
+        value_name = "N",
+        env = "VIGILMON_API_RATE",
+        allow_hyphen_values = true
+    )]
+    pub api_rate: Option<String>,
     /// Log level, or target=level pairs [default: info]
     #[arg(long, value_name = "FILTER", env = "VIGILMON_LOG_FILTER")]
     pub log_filter: Option<String>,
@@ -279,6 +288,8 @@ pub struct Options {
     pub alive: Option<Alive>,
     /// How long a flapping monitor must stay up before its incident ends.
     pub flap_hold: Duration,
+    /// REST API requests allowed per token and minute. `None` means no limit.
+    pub api_rate: Option<NonZeroU32>,
     /// How many shard owners.
     pub owners: usize,
 }

@@ -31,6 +31,7 @@ pub mod process;
 pub mod programs;
 pub mod receiver;
 pub mod redis;
+pub mod rest;
 pub mod services;
 pub mod slack;
 pub mod target;

@@ -17,6 +17,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use super::Leading;
 use super::process::Process;
 use super::provision::Provisioner;
+use crate::api::Gateway;
 use crate::channels::Checker;
 use crate::demo::inbox::Inbox;
 use crate::engine::{self, Actor, Handle};
@@ -28,6 +29,7 @@ use crate::http::{self, Pings, PublicPages, Routes, Site};
 use crate::keys::Keys;
 use crate::metrics::Metrics;
 use crate::notify::{self, Senders};
+use crate::rest;
 use crate::store::Stores;
 use crate::store::postgres::Lease;
 use crate::web_sessions::WebSessions;
@@ -183,15 +185,19 @@ impl Term {
             demo: demo.as_ref().map(|demo| demo.site.clone()),
         };
         let agents = AgentSessions::new(engine.clone(), self.streams.clone());
+        let gateway = Gateway::new(api.clone());
+        let rate_limited = process.counters.rate_limited.clone();
+        let rest = rest::router(gateway.clone(), process.options.api_rate, rate_limited);
         let services = Services {
             grpc: grpc::router(api, agents, process.options.reflection).await?,
             metrics: http::metrics_router(site.clone()),
             http: Routes {
                 status_pages: Some(site.status_pages.clone()),
-                pages: http::router(site, demo.clone()),
+                pages: http::router_with_gateway(gateway, site, demo.clone()),
                 pings: Some(Pings::new(engine.clone(), key.clone())),
                 base: BasePath::of(&process.public_url),
-            },
+            }
+            .with_api(rest, Arc::clone(&process.hosts)),
         };
         // From here on pings are taken: the downtime until now is told ahead of them.
         process.intake.open();

@@ -28,6 +28,7 @@ use crate::http::{
     named_host, readiness_page,
 };
 use crate::metrics::HttpMetrics;
+use crate::rest;
 
 mod envelope;
 mod health;
@@ -43,6 +44,8 @@ const WAIT_MAX: Duration = Duration::from_secs(9);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Requests at once that wait for a leader or its answer.
 const WAITING_MAX: usize = 4096;
+
+const NO_LEADER: &str = "no leader is available; try again in a few seconds";
 
 /// What a coordinator is at the moment.
 #[derive(Clone)]
@@ -215,19 +218,27 @@ impl Dispatcher {
         } else if let Some(health) = self.health(path) {
             return health;
         }
+        let is_rest = rest::serves(path);
         if is_known {
             request.extensions_mut().insert(KnownHost);
         }
         let (kind, until) = (Kind::Http(client.address), by_timers() + WAIT_MAX);
+        let unavailable = || match is_rest {
+            true => {
+                self.0.counters.without_leader.inc();
+                rest::unavailable(NO_LEADER)
+            }
+            false => self.unavailable(kind),
+        };
         let Ok(_place) = self.0.waiting.try_acquire() else {
-            return self.unavailable(kind);
+            return unavailable();
         };
         if client.pings() {
             let ping = BufferedPing::read(request, &client).await;
             return self.forward_ping(&ping, client.address, until).await;
         }
         let answer = self.ask_leader(request, kind, until).await;
-        let mut answer = answer.unwrap_or_else(|| self.unavailable(kind));
+        let mut answer = answer.unwrap_or_else(unavailable);
         answer.extensions_mut().insert(GivesWay);
         answer
     }
@@ -277,12 +288,14 @@ impl Dispatcher {
 
     fn unavailable(&self, kind: Kind) -> Response {
         self.0.counters.without_leader.inc();
-        let text = "no leader is available; try again in a few seconds";
         match kind {
-            Kind::Grpc => tonic::Status::unavailable(text).into_http(),
-            Kind::Http(_) | Kind::Probe => {
-                (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "2")], text).into_response()
-            }
+            Kind::Grpc => tonic::Status::unavailable(NO_LEADER).into_http(),
+            Kind::Http(_) | Kind::Probe => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                [(RETRY_AFTER, "2")],
+                NO_LEADER,
+            )
+                .into_response(),
         }
     }
 }

@@ -69,6 +69,20 @@ async fn grpc_health_follows_the_role_without_waiting_for_a_leader() {
     assert_eq!(dispatcher.0.counters.without_leader.get(), 0);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_rest_request_without_a_leader_fails_with_a_json_error() {
+    let request = Request::get("/api/v1/monitors").body(Body::empty());
+    let client = Client::at([127, 0, 0, 1].into());
+    let response = without_leader().answer(request.unwrap(), client).await;
+    assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(response.headers()[RETRY_AFTER], "2");
+    let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
+    assert_eq!(
+        serde_json::from_slice::<serde_json::Value>(&body).unwrap(),
+        serde_json::json!({ "message": NO_LEADER, "errors": {} })
+    );
+}
+
 #[tokio::test]
 async fn readiness_reports_a_database_error_instead_of_its_symptom() {
     let dispatcher = without_leader();

@@ -1,18 +1,20 @@
 //! Which part answers a request: a status page at its own host, a ping, or the pages.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
-use axum::extract::{ConnectInfo, Request};
-use axum::response::Response;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::{Json, Router, middleware};
 use futures_util::future::BoxFuture;
-use http::Uri;
+use http::header::CACHE_CONTROL;
+use http::{StatusCode, Uri};
 use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
 
 use super::serve::Ping;
-use super::{Peer, Pings, PublicPages, status};
+use super::{Hosts, KnownHost, Peer, Pings, PublicPages, named_host, status};
 
 /// Answers the requests of an HTTP server.
 pub(crate) trait Handler: Send + Sync {
@@ -61,6 +63,32 @@ pub(crate) struct Routes {
     pub(crate) status_pages: Option<PublicPages>,
     /// What may stand before all paths.
     pub(crate) base: BasePath,
+}
+
+impl Routes {
+    /// Adds the REST API. It has its own limits on time and size, so it bypasses those of the pages.
+    pub(crate) fn with_api(self, api: Router, hosts: Arc<Hosts>) -> Self {
+        let api = api.route_layer(middleware::map_request_with_state(hosts, check_api_host));
+        Self {
+            pages: self.pages.merge(api),
+            ..self
+        }
+    }
+}
+
+async fn check_api_host(
+    State(hosts): State<Arc<Hosts>>,
+    request: Request,
+) -> Result<Request, impl IntoResponse> {
+    let is_known = request.extensions().get::<KnownHost>().is_some();
+    if is_known || named_host(&request).is_some_and(|host| hosts.allow(host)) {
+        return Ok(request);
+    }
+    let message = "unknown hostname; use the coordinator's IP address, or set --public-url to the \
+                   URL that clients use";
+    let body = Json(serde_json::json!({ "message": message, "errors": {} }));
+    let headers = [(CACHE_CONTROL, "no-store")];
+    Err((StatusCode::MISDIRECTED_REQUEST, headers, body))
 }
 
 impl Handler for Routes {

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use http::header::CONNECTION;
+use http::header::{CONNECTION, EXPECT};
 use http::{HeaderValue, Request, Response, Version};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use prometheus_client::metrics::counter::Counter;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -26,16 +26,18 @@ use vigilmon_runtime::descriptors::ConnectionBudget;
 
 use super::ping::Pings;
 use super::routes::{Client, GivesWay, Handler, Routes};
-use crate::engine::IntakeStatus;
+use crate::api::access::ping::IntakeStatus;
 use crate::listener::{ConnectionLimit, Evictable, Listener, Places, Usage};
 use crate::metrics::HttpMetrics;
 
 mod activity;
 mod body_deadline;
+mod linger;
 mod ping_connection;
 
 use activity::{Activity, TrackedBody};
 use body_deadline::BodyDeadline;
+use linger::Lingering;
 pub(super) use ping_connection::Ping;
 use ping_connection::{PingConnection, UnderWay};
 
@@ -144,7 +146,9 @@ where
         let Some((stream, peer, slot)) = stop.run_until_cancelled(next).await else {
             break;
         };
+        let (unread, to_discard) = mpsc::channel(1);
         let connection = Connection {
+            unread,
             usage: L::usage(&stream).unwrap_or_else(|| slot.usage()),
             handler: Arc::clone(&server.handler),
             places: limit.places().clone(),
@@ -160,7 +164,11 @@ where
         let attended = attend(Arc::clone(&builder), stream, connection, stop.clone());
         connections.spawn(async move {
             counters.connections.inc();
-            if let Err(error) = attended.await {
+            let ended = tokio::select! {
+                ended = attended => ended,
+                never = linger::discard(to_discard) => match never {},
+            };
+            if let Err(error) = ended {
                 if is_late(&*error) {
                     counters.late.inc();
                 }
@@ -225,6 +233,8 @@ struct Connection {
     base: BasePath,
     peer: IpAddr,
     under_way: UnderWay,
+    /// Receives the bodies of API requests that were rejected early.
+    unread: mpsc::Sender<Body>,
     activity: Activity,
     counters: Arc<HttpMetrics>,
 }
@@ -238,10 +248,22 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
         self.activity.step();
         let in_flight = self.usage.begin_request();
         let (activity, version) = (self.activity.clone(), request.version());
-        let is_ping = Pings::take(self.base.inside(request.uri().path()));
-        let request = request.map(|body| match is_ping {
-            true => Body::new(body),
-            false => Body::new(BodyDeadline::new(body, self.counters.late_bodies.clone())),
+        let path = self.base.inside(request.uri().path());
+        let is_ping = Pings::take(path);
+        // A client that expects `100 Continue` reads an early response, and sends no body.
+        let lingers = path.starts_with("/api/v1/")
+            && version != Version::HTTP_2
+            && !request.headers().contains_key(EXPECT);
+        let request = request.map(|body| {
+            if is_ping {
+                return Body::new(body);
+            }
+            let body = Body::new(BodyDeadline::new(body, self.counters.late_bodies.clone()));
+            if !lingers {
+                return body;
+            }
+            let unread = self.unread.clone();
+            Body::new(Lingering { body, unread })
         });
         let client = Client {
             address: self.peer,

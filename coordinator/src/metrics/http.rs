@@ -10,6 +10,8 @@ use prometheus_client::registry::Registry;
 pub struct HttpMetrics {
     /// Requests and calls that no leader answered.
     pub without_leader: Counter,
+    /// REST API requests that exceeded the rate limit.
+    pub rate_limited: Counter,
     /// Connections that have a place.
     pub connections: Gauge,
     /// How often the last place was taken: who connects then waits.
@@ -48,6 +50,7 @@ impl Default for HttpMetrics {
         let grpc = |reason| grpc_by_reason.get_or_create(&EndLabel { reason }).clone();
         Self {
             without_leader: Counter::default(),
+            rate_limited: Counter::default(),
             connections: Gauge::default(),
             full: Counter::default(),
             late: of("head"),
@@ -70,6 +73,11 @@ impl HttpMetrics {
             "requests_without_leader",
             "Requests that failed because no leader was available",
             self.without_leader.clone(),
+        );
+        registry.register(
+            "api_rate_limited",
+            "REST API requests that were rejected because they exceeded the rate limit",
+            self.rate_limited.clone(),
         );
         registry.register(
             "http_connections",

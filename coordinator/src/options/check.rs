@@ -1,5 +1,6 @@
 //! The layers on each other: for each setting the flag, else the file, else the default.
 
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::redact::reject_token;
 use vigilmon_common::storage::disk::MinFree;
-use vigilmon_common::{duration, public_url};
+use vigilmon_common::{duration, public_url, scalar};
 use vigilmon_runtime::files;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
@@ -25,6 +26,8 @@ use crate::tls::Certificate;
 
 /// Most shard owners: as many as there are shards.
 const OWNERS_MAX: usize = 64;
+/// The same as in the hosted Vigilmon API.
+const API_RATE_DEFAULT: &str = "60";
 const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Validates the settings and the token files that they refer to.
@@ -91,6 +94,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
     let alive = alive(flags, &mut file).map_err(|found| problems.extend(found));
     let hold = file.text_under("--flap-hold", &flags.flap_hold, "decisions.flap_hold");
     let hold = hold.and_then(|given| flap_hold(given, &mut problems));
+    let api_rate = api_rate(flags, &mut file, &mut problems);
     let min_free_space = min_free_space(flags, &mut file, &mut problems);
     let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
     on_damage(&mut file, &mut problems);
@@ -122,6 +126,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
         smtp,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
+        api_rate,
         owners,
     };
     ((options, logging), problems)
@@ -135,6 +140,19 @@ fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> 
     };
     problems.add(place, message, "use 0s to 24h, such as 20m");
     None
+}
+
+fn api_rate(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Option<NonZeroU32> {
+    let in_file = file.number("api.rate");
+    let flag = flags.api_rate.clone();
+    let given = flag.map(|rate| Given::flag("--api-rate", rate)).or(in_file);
+    let Given { value, place } = or("--api-rate", given, API_RATE_DEFAULT);
+    let rate = scalar::count(&value);
+    if rate.is_none() {
+        let remedy = "use the number of requests per minute, such as 600, or 0 for no limit";
+        problems.add(place, format!("`{value}` is not a valid rate"), remedy);
+    }
+    NonZeroU32::new(rate?)
 }
 
 fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> MinFree {

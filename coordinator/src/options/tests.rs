@@ -55,6 +55,20 @@ fn storage_alert_settings_have_defaults_and_limits() {
 }
 
 #[test]
+fn the_api_rate_has_a_default_and_zero_disables_it() {
+    let rate = |flag: Option<&str>, text| {
+        let mut daemon = DaemonFlags::default();
+        daemon.flags.api_rate = flag.map(str::to_owned);
+        check::check(&daemon, file(text)).map(|(it, _)| it.api_rate.map(NonZeroU32::get))
+    };
+    assert_eq!(rate(None, ""), Ok(Some(60)));
+    assert_eq!(rate(None, "[api]\nrate = 600"), Ok(Some(600)));
+    assert_eq!(rate(Some("0"), "[api]\nrate = 600"), Ok(None));
+    assert_eq!(fields(&rate(Some("fast"), "").unwrap_err()), ["--api-rate"]);
+    assert!(rate(None, "[api]\nrate = -1").is_err());
+}
+
+#[test]
 fn a_whole_file_is_understood() {
     let text = r#"
         data_dir = "/var/lib/vigilmon"

@@ -10,6 +10,7 @@ use crate::v1;
 
 #[macro_use]
 mod field;
+mod api_path;
 mod channel;
 mod heartbeat;
 mod monitor;

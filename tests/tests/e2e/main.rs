@@ -51,6 +51,7 @@ mod region_changes;
 mod regions;
 mod reload;
 mod renames;
+mod rest;
 mod restarts;
 mod routes;
 mod scene;

@@ -1,0 +1,187 @@
+//! The REST API: translates HTTP and JSON to the methods of the API layer.
+//!
+//! A request is routed, authenticated, counted against the rate limit and authorized, in that order.
+//! Only then is its body read. This module does not validate values or decide access: the API layer
+//! does both.
+
+use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
+use http::{HeaderValue, StatusCode};
+use prometheus_client::metrics::counter::Counter;
+use vigilmon_common::id::TokenId;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::rate_limit::RateLimiter;
+use vigilmon_proto::json::View;
+
+use crate::api::{ApiError, Gateway, Reply, Viewer};
+
+mod body;
+mod error;
+mod hints;
+mod keys;
+mod operation;
+mod request;
+mod response;
+mod router;
+mod routes;
+mod stream;
+#[cfg(test)]
+mod tests;
+
+use body::BodyReader;
+use error::Failure;
+use operation::Operation;
+use request::{Encoded, Input};
+use routes::{PREFIX, Verb};
+
+/// The time allowed until a response starts. It is longer than the slowest call, a channel test, and
+/// shorter than the time after which the server closes a silent connection.
+const CALL_TIMEOUT: Duration = Duration::from_secs(55);
+
+/// The routes of the REST API. `rate` is the number of requests per token and minute.
+pub(crate) fn router(gateway: Gateway, rate: Option<NonZeroU32>, rate_limited: Counter) -> Router {
+    let server = Server {
+        gateway,
+        limiter: rate.map(|rate| Mutex::new(RateLimiter::new(rate))),
+        rate_limited,
+        bodies: BodyReader::new(),
+    };
+    Router::new()
+        .route(PREFIX, any(serve))
+        .route(&format!("{PREFIX}/"), any(serve))
+        .route(&format!("{PREFIX}/{{*path}}"), any(serve))
+        .with_state(Arc::new(server))
+}
+
+/// Whether a path belongs to the REST API.
+pub(crate) fn serves(path: &str) -> bool {
+    let rest = path.strip_prefix(PREFIX);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// The response to a request that no coordinator can serve.
+pub(crate) fn unavailable(message: &str) -> Response {
+    finish(Err(ApiError::Unavailable(message.to_owned()).into()))
+}
+
+struct Server {
+    gateway: Gateway,
+    limiter: Option<Mutex<RateLimiter<TokenId>>>,
+    rate_limited: Counter,
+    bodies: BodyReader,
+}
+
+async fn serve(State(server): State<Arc<Server>>, request: Request) -> Response {
+    let result = tokio::time::timeout(CALL_TIMEOUT, server.handle(request)).await;
+    finish(result.unwrap_or_else(|_| {
+        let message = "the request timed out; check whether it took effect before you retry it";
+        Err(ApiError::Unavailable(message.to_owned()).into())
+    }))
+}
+
+fn finish(result: Result<Response, Failure>) -> Response {
+    let mut response = result.into_response();
+    let headers = response.headers_mut();
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+}
+
+impl Server {
+    async fn handle(&self, request: Request) -> Result<Response, Failure> {
+        let (head, body) = request.into_parts();
+        let (operation, path) = router::find(&head.method, head.uri.path())?;
+        let viewer = self.gateway.authenticate(&head.headers)?;
+        self.limit_rate(&viewer)?;
+        operation.method.authorize(&viewer)?;
+
+        let mut input = Input::new(operation, path, &head);
+        let mut _permit = None;
+        if operation.route.verb != Verb::Get {
+            let limit = operation.method.request_max();
+            (input.body, _permit) = self.bodies.read(body, limit).await?;
+        }
+        match call(operation, viewer, input).await {
+            Ok(reply) => response::write(operation, reply).await,
+            Err(error @ ApiError::Exists { .. }) => {
+                let message = error.to_string();
+                let key = keys::of_name(operation);
+                Err(Failure::field(key, &message, "choose another name"))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn limit_rate(&self, viewer: &Viewer) -> Result<(), Failure> {
+        let Some(limiter) = &self.limiter else {
+            return Ok(());
+        };
+        let mut limiter = limiter.lock().unwrap_or_else(PoisonError::into_inner);
+        let admitted = limiter.admit(viewer.token().id, self.gateway.now());
+        admitted.map_err(|exceeded| {
+            self.rate_limited.inc();
+            let (limit, seconds) = (exceeded.limit, exceeded.retry_after_seconds);
+            let message = format!(
+                "this token has reached its rate limit of {limit} per minute; retry in {seconds}s, \
+                 or start the coordinator with a higher --api-rate"
+            );
+            Failure::new(StatusCode::TOO_MANY_REQUESTS, message).retry_after(seconds)
+        })
+    }
+}
+
+/// Calls the operation's method. The problems in an `Invalid` error have JSON keys.
+async fn call(
+    operation: &'static Operation,
+    viewer: Viewer,
+    input: Input,
+) -> Result<Reply, ApiError> {
+    let Encoded {
+        request,
+        mut problems,
+        is_empty_patch,
+    } = input.encode(operation);
+    if is_empty_patch {
+        // An empty field mask would replace the whole resource.
+        problems.or(())?;
+        return unchanged(operation, viewer, input).await;
+    }
+    let reported = if problems.is_empty() {
+        match operation.method.call(viewer, request).await {
+            Err(ApiError::Invalid(reported)) => reported,
+            result => return result,
+        }
+    } else if input.body.is_object() {
+        operation.method.validate(viewer, request).await
+    } else {
+        Problems::none()
+    };
+    keys::merge(operation, &mut problems, &reported);
+    Err(problems.into())
+}
+
+/// Responds to a PATCH that changes no field with the current resource, if its etag matches.
+async fn unchanged(update: &Operation, viewer: Viewer, input: Input) -> Result<Reply, ApiError> {
+    let is_get = |it: &&Operation| it.route.verb == Verb::Get && it.route.path == update.route.path;
+    let get = Operation::all().iter().find(is_get);
+    let get = get.expect("a unit test checks that every masked PATCH has a GET");
+    let reply = get.method.call(viewer, input.encode(get).request).await?;
+    if let Reply::Message(resource) = &reply
+        && let Some(given) = input.body["etag"].as_str().filter(|etag| !etag.is_empty())
+        && let Some(etag) = get.rpc.output.field("etag")
+        && View::new(resource).str(etag.number) != given
+    {
+        return Err(ApiError::Rejected {
+            message: "the resource was modified concurrently".to_owned(),
+            hint: "reload it and try again".to_owned(),
+        });
+    }
+    Ok(reply)
+}

@@ -1,0 +1,200 @@
+//! The route table. A row maps an HTTP method and a path to an RPC.
+//!
+//! Everything else about a route is derived from the RPC's descriptor in [`super::operation`].
+
+/// The path that all routes are below.
+pub(super) const PREFIX: &str = "/api/v1";
+
+/// The HTTP method of a route.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Verb {
+    Get,
+    Post,
+    Patch,
+    Delete,
+}
+
+impl Verb {
+    pub(super) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Get => "GET",
+            Self::Post => "POST",
+            Self::Patch => "PATCH",
+            Self::Delete => "DELETE",
+        }
+    }
+}
+
+/// How the RPC's response is written.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Output {
+    /// `data` is the response message.
+    Message,
+    /// `data` is the first repeated field of the response, and `meta` holds the other fields.
+    List,
+    /// `data` is an array of the stream's messages.
+    Collected,
+    /// `data` is the stream's messages, merged into one.
+    Merged,
+    /// The `data` fields of the stream's messages, as a download.
+    File,
+    /// Server-sent events.
+    Events,
+}
+
+/// A row of the table.
+#[derive(Debug)]
+pub(super) struct Route {
+    pub(super) verb: Verb,
+    /// Relative to [`PREFIX`]. A `{parameter}` sets the request field of the same name.
+    pub(super) path: &'static str,
+    /// `Service/Method`.
+    pub(super) rpc: &'static str,
+    /// The unique `operationId` in the OpenAPI document.
+    #[allow(dead_code, reason = "only the OpenAPI document uses it")]
+    pub(super) operation_id: &'static str,
+    /// The request field that `{ref}` sets.
+    pub(super) ref_field: &'static str,
+    /// The request fields that this route does not accept.
+    pub(super) omitted: &'static [&'static str],
+    /// `None` means [`Output::List`] for a `List…` RPC, and [`Output::Message`] otherwise.
+    pub(super) output: Option<Output>,
+}
+
+impl Route {
+    const fn ref_is(mut self, field: &'static str) -> Self {
+        self.ref_field = field;
+        self
+    }
+
+    const fn without(mut self, fields: &'static [&'static str]) -> Self {
+        self.omitted = fields;
+        self
+    }
+
+    const fn output(mut self, output: Output) -> Self {
+        self.output = Some(output);
+        self
+    }
+}
+
+const fn route(
+    verb: Verb,
+    path: &'static str,
+    rpc: &'static str,
+    operation_id: &'static str,
+) -> Route {
+    Route {
+        verb,
+        path,
+        rpc,
+        operation_id,
+        ref_field: "ref",
+        omitted: &[],
+        output: None,
+    }
+}
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = {
+    use Output::{Collected, Events, File, List, Merged};
+    use Verb::{Delete, Get, Patch, Post};
+    &[
+    route(Get,    "/monitors", "MonitorService/ListMonitors", "listMonitors"),
+    route(Post,   "/monitors", "MonitorService/CreateMonitor", "createMonitor"),
+    route(Get,    "/monitors/{ref}", "MonitorService/GetMonitor", "getMonitor"),
+    route(Patch,  "/monitors/{ref}", "MonitorService/UpdateMonitor", "updateMonitor"),
+    route(Delete, "/monitors/{ref}", "MonitorService/DeleteMonitor", "deleteMonitor"),
+    route(Post,   "/monitors/{ref}/pause", "MonitorService/Pause", "pauseMonitor"),
+    route(Post,   "/monitors/{ref}/resume", "MonitorService/Resume", "resumeMonitor"),
+    route(Post,   "/monitors/{ref}/check", "MonitorService/Check", "checkMonitor").without(&["spec"]).output(Collected),
+    route(Get,    "/monitors/{ref}/state", "MonitorService/GetState", "getMonitorState"),
+    route(Get,    "/monitors/{ref}/results", "ResultService/ListResults", "listResults").ref_is("monitor"),
+    route(Get,    "/monitors/{ref}/response-times", "ResultService/GetResponseTimes", "getResponseTimes").ref_is("monitor"),
+    route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_is("monitor"),
+    route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_is("monitor"),
+    route(Post,   "/checks", "MonitorService/Check", "runCheck").without(&["ref"]).output(Collected),
+    route(Get,    "/uptime", "ResultService/GetUptime", "getUptime").output(List),
+
+    route(Get,    "/heartbeats", "HeartbeatService/ListHeartbeats", "listHeartbeats"),
+    route(Post,   "/heartbeats", "HeartbeatService/CreateHeartbeat", "createHeartbeat"),
+    route(Get,    "/heartbeats/{ref}", "HeartbeatService/GetHeartbeat", "getHeartbeat"),
+    route(Patch,  "/heartbeats/{ref}", "HeartbeatService/UpdateHeartbeat", "updateHeartbeat"),
+    route(Delete, "/heartbeats/{ref}", "HeartbeatService/DeleteHeartbeat", "deleteHeartbeat"),
+    route(Post,   "/heartbeats/{ref}/pause", "HeartbeatService/Pause", "pauseHeartbeat"),
+    route(Post,   "/heartbeats/{ref}/resume", "HeartbeatService/Resume", "resumeHeartbeat"),
+    route(Post,   "/heartbeats/{ref}/rotate", "HeartbeatService/RotateToken", "rotatePingUrl"),
+    route(Get,    "/heartbeats/{ref}/incidents", "IncidentService/ListIncidents", "listHeartbeatIncidents").ref_is("monitor"),
+    route(Get,    "/heartbeats/{ref}/routing", "RouteService/Explain", "explainHeartbeatRouting").ref_is("monitor"),
+    route(Get,    "/heartbeats/{ref}/ping-url", "HeartbeatService/GetPingUrl", "getPingUrl"),
+    route(Get,    "/heartbeats/{ref}/pings", "HeartbeatService/ListPings", "listPings"),
+    route(Get,    "/heartbeats/{ref}/pings/{number}/body", "HeartbeatService/GetPingBody", "getPingBody"),
+    route(Get,    "/ping-key", "HeartbeatService/GetPingKey", "getPingKey"),
+    route(Post,   "/ping-key/rotate", "HeartbeatService/RotatePingKey", "rotatePingKey"),
+
+    route(Get,    "/incidents", "IncidentService/ListIncidents", "listIncidents"),
+    route(Get,    "/incidents/{ref}", "IncidentService/GetIncident", "getIncident"),
+    route(Post,   "/incidents/{ref}/acknowledge", "IncidentService/Acknowledge", "acknowledgeIncident"),
+    route(Post,   "/incidents/{ref}/resolve", "IncidentService/Resolve", "resolveIncident"),
+    route(Post,   "/incidents/{ref}/comment", "IncidentService/Comment", "commentOnIncident"),
+    route(Get,    "/incidents/{ref}/why", "IncidentService/Explain", "explainIncident"),
+
+    route(Get,    "/channels", "ChannelService/ListChannels", "listChannels"),
+    route(Post,   "/channels", "ChannelService/CreateChannel", "createChannel"),
+    route(Get,    "/channels/{ref}", "ChannelService/GetChannel", "getChannel"),
+    route(Patch,  "/channels/{ref}", "ChannelService/UpdateChannel", "updateChannel"),
+    route(Delete, "/channels/{ref}", "ChannelService/DeleteChannel", "deleteChannel"),
+    route(Post,   "/channels/{ref}/test", "ChannelService/Test", "testChannel"),
+    route(Get,    "/channels/{ref}/deliveries", "ChannelService/ListDeliveries", "listDeliveries"),
+    route(Post,   "/channels/{ref}/deliveries/{delivery}/resend", "ChannelService/ResendDelivery", "resendDelivery"),
+
+    route(Get,    "/routes", "RouteService/ListRoutes", "listRoutes"),
+    route(Post,   "/routes", "RouteService/CreateRoute", "createRoute"),
+    route(Get,    "/routes/{ref}", "RouteService/GetRoute", "getRoute"),
+    route(Patch,  "/routes/{ref}", "RouteService/UpdateRoute", "updateRoute"),
+    route(Delete, "/routes/{ref}", "RouteService/DeleteRoute", "deleteRoute"),
+
+    route(Get,    "/silences", "SilenceService/ListSilences", "listSilences"),
+    route(Post,   "/silences", "SilenceService/CreateSilence", "createSilence"),
+    route(Delete, "/silences/{ref}", "SilenceService/DeleteSilence", "deleteSilence"),
+
+    route(Get,    "/status-pages", "StatusPageService/ListStatusPages", "listStatusPages"),
+    route(Post,   "/status-pages", "StatusPageService/CreateStatusPage", "createStatusPage"),
+    route(Get,    "/status-pages/{ref}", "StatusPageService/GetStatusPage", "getStatusPage"),
+    route(Patch,  "/status-pages/{ref}", "StatusPageService/UpdateStatusPage", "updateStatusPage"),
+    route(Delete, "/status-pages/{ref}", "StatusPageService/DeleteStatusPage", "deleteStatusPage"),
+    route(Post,   "/status-pages/{ref}/posts", "StatusPageService/CreatePost", "createPost"),
+    route(Delete, "/status-pages/{ref}/posts/{number}", "StatusPageService/DeletePost", "deletePost"),
+
+    route(Get,    "/regions", "FleetService/ListRegions", "listRegions"),
+    route(Post,   "/regions", "FleetService/CreateRegion", "createRegion"),
+    route(Patch,  "/regions/{ref}", "FleetService/UpdateRegion", "updateRegion").ref_is("id"),
+    route(Delete, "/regions/{ref}", "FleetService/DeleteRegion", "deleteRegion").ref_is("id"),
+
+    route(Get,    "/agents", "FleetService/ListAgents", "listAgents"),
+    route(Get,    "/agents/{ref}", "FleetService/GetAgent", "getAgent"),
+    route(Delete, "/agents/{ref}", "FleetService/RevokeAgent", "revokeAgent"),
+    route(Get,    "/agent-tokens", "FleetService/ListAgentTokens", "listAgentTokens"),
+    route(Post,   "/agent-tokens", "FleetService/CreateAgentToken", "createAgentToken"),
+    route(Delete, "/agent-tokens/{ref}", "FleetService/RevokeAgentToken", "revokeAgentToken"),
+    route(Get,    "/coordinators", "FleetService/ListCoordinators", "listCoordinators"),
+
+    route(Get,    "/tokens", "TokenService/ListTokens", "listTokens"),
+    route(Post,   "/tokens", "TokenService/CreateToken", "createToken"),
+    route(Delete, "/tokens/{ref}", "TokenService/RevokeToken", "revokeToken"),
+    route(Post,   "/sign-in-links", "SignInService/CreateSignInLink", "createSignInLink"),
+
+    route(Get,    "/config", "ConfigService/Export", "exportConfig").output(Merged),
+    route(Post,   "/config/plan", "ConfigService/Plan", "planConfig"),
+    route(Post,   "/config/apply", "ConfigService/Apply", "applyConfig"),
+    route(Post,   "/config/reassign-region", "ConfigService/ReassignRegion", "reassignRegion"),
+    route(Get,    "/config/preview-removal/{id}", "ConfigService/PreviewRemoval", "previewRemoval"),
+
+    route(Get,    "/events", "EventService/Watch", "watchEvents").output(Events),
+    route(Get,    "/audit", "AuditService/ListAuditEntries", "listAuditEntries"),
+    route(Get,    "/doctor", "AdminService/Diagnose", "diagnose"),
+    route(Get,    "/backup", "AdminService/Backup", "downloadBackup").output(File),
+    route(Post,   "/demo/break", "DemoService/Break", "breakDemo"),
+    route(Post,   "/demo/fix", "DemoService/Mend", "fixDemo"),
+    ]
+};
