@@ -21,4 +21,8 @@ methods! {
     "RouteService/UpdateRoute" Editor route::update;
     "RouteService/DeleteRoute" Editor route::delete;
     "RouteService/Explain" Viewer route::explain;
+
+    "SilenceService/ListSilences" Viewer silence::list;
+    "SilenceService/CreateSilence" Editor silence::create;
+    "SilenceService/DeleteSilence" Editor silence::delete;
 }

@@ -34,6 +34,7 @@ mod method;
 mod methods;
 mod page;
 pub(crate) mod route;
+pub(crate) mod silence;
 mod surroundings;
 mod warnings;
 
