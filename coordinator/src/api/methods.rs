@@ -25,4 +25,12 @@ methods! {
     "SilenceService/ListSilences" Viewer silence::list;
     "SilenceService/CreateSilence" Editor silence::create;
     "SilenceService/DeleteSilence" Editor silence::delete;
+
+    "StatusPageService/ListStatusPages" Viewer status_page::list;
+    "StatusPageService/GetStatusPage" Viewer status_page::get;
+    "StatusPageService/CreateStatusPage" Editor status_page::create;
+    "StatusPageService/UpdateStatusPage" Editor status_page::update;
+    "StatusPageService/DeleteStatusPage" Editor status_page::delete;
+    "StatusPageService/CreatePost" Editor status_page::create_post;
+    "StatusPageService/DeletePost" Editor status_page::delete_post;
 }

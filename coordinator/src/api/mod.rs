@@ -35,6 +35,7 @@ mod methods;
 mod page;
 pub(crate) mod route;
 pub(crate) mod silence;
+pub(crate) mod status_page;
 mod surroundings;
 mod warnings;
 

@@ -42,7 +42,6 @@ use vigilmon_proto::v1::incident_service_server::IncidentServiceServer;
 use vigilmon_proto::v1::monitor_service_server::MonitorServiceServer;
 use vigilmon_proto::v1::result_service_server::ResultServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
-use vigilmon_proto::v1::status_page_service_server::StatusPageServiceServer;
 use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 
 use crate::api::{Gateway, Method};
@@ -67,7 +66,6 @@ mod page;
 mod results;
 mod sign_in;
 mod status;
-mod status_page;
 mod token;
 mod unheard;
 mod uptime;
@@ -179,7 +177,6 @@ pub(crate) async fn router(
         .add_service(bounded!(ResultServiceServer, api.clone()))
         .add_service(bounded!(IncidentServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
-        .add_service(bounded!(StatusPageServiceServer, api.clone()))
         .add_service(
             bounded!(ConfigServiceServer, api.clone()).max_decoding_message_size(CONFIGURATION_MAX),
         )

@@ -1,0 +1,118 @@
+//! Status pages.
+
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
+use vigilmon_proto::convert::status_page::{
+    draft_from_wire, post_status, post_to_wire, status_page_to_wire, updated,
+};
+use vigilmon_proto::v1;
+
+use super::{ApiError, Editor, Result, Viewer, error, etag, page};
+
+/// How often an update without an etag is attempted while others edit the same page.
+const EDIT_TRIES: u32 = 10;
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListStatusPagesRequest,
+) -> Result<v1::ListStatusPagesResponse> {
+    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let found = {
+        let directory = ctx.resources();
+        let all = directory.status_pages().values();
+        page.of(all, |one| one.page.slug.as_str())
+    };
+    let wire = found.iter().map(|one| to_wire(ctx, &one.page));
+    let (status_pages, next_page_token) = page.fill(wire, |one| &one.name);
+    Ok(v1::ListStatusPagesResponse {
+        status_pages,
+        next_page_token,
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Result<v1::StatusPage> {
+    let stored = ctx.status_page(&request.r#ref)?;
+    Ok(v1::StatusPage {
+        posts: stored.posts.iter().rev().map(post_to_wire).collect(),
+        ..to_wire(ctx, &stored.page)
+    })
+}
+
+pub(crate) async fn create(
+    ctx: &Editor,
+    request: v1::CreateStatusPageRequest,
+) -> Result<v1::StatusPage> {
+    let given = request.status_page;
+    let draft = draft(given.ok_or_else(|| error::absent("status_page"))?)?;
+    let made = ctx.save_status_page(draft, None).await?;
+    Ok(to_wire(ctx, &made))
+}
+
+pub(crate) async fn update(
+    ctx: &Editor,
+    request: v1::UpdateStatusPageRequest,
+) -> Result<v1::StatusPage> {
+    let given = request.status_page;
+    let given = given.ok_or_else(|| error::absent("status_page"))?;
+    let paths = request.update_mask.unwrap_or_default().paths;
+    let wanted = etag(&given.etag);
+    let mut tries = EDIT_TRIES;
+    loop {
+        let stored = ctx.status_page(&request.r#ref)?;
+        // The fields outside the mask must still have the values that were read.
+        let version = wanted.unwrap_or(stored.page.version);
+        let over = Some((stored.page.id, Some(version)));
+        let before = to_wire(ctx, &stored.page);
+        let draft = draft(updated(&before, &given, &paths)?)?;
+        let saved = ctx.save_status_page(draft, over);
+        tries -= 1;
+        match saved.await {
+            Err(ApiError::Conflict { .. }) if wanted.is_none() && tries > 0 => {}
+            saved => return Ok(to_wire(ctx, &saved?)),
+        }
+    }
+}
+
+pub(crate) async fn delete(
+    ctx: &Editor,
+    request: v1::DeleteStatusPageRequest,
+) -> Result<v1::DeleteStatusPageResponse> {
+    ctx.remove_status_page(&request.r#ref, etag(&request.etag))
+        .await?;
+    Ok(v1::DeleteStatusPageResponse {})
+}
+
+pub(crate) async fn create_post(
+    ctx: &Editor,
+    request: v1::CreatePostRequest,
+) -> Result<v1::StatusPagePost> {
+    let post = request.post.ok_or_else(|| error::absent("post"))?;
+    let status = post_status(post.status).ok_or_else(|| {
+        let remedy = "use investigating, identified, monitoring or resolved";
+        error::invalid_field("status", "is missing or invalid", remedy)
+    })?;
+    let made = ctx.post(&request.r#ref, status, post.text).await?;
+    Ok(post_to_wire(&made))
+}
+
+pub(crate) async fn delete_post(
+    ctx: &Editor,
+    request: v1::DeletePostRequest,
+) -> Result<v1::DeletePostResponse> {
+    ctx.remove_post(&request.r#ref, request.number).await?;
+    Ok(v1::DeletePostResponse {})
+}
+
+fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
+    let directory = ctx.resources();
+    v1::StatusPage {
+        url: page.url(ctx.public_url()),
+        ..status_page_to_wire(page, ctx.project(), &|id| directory.watched_name(id))
+    }
+}
+
+fn draft(wire: v1::StatusPage) -> Result<StatusPageDraft, Problems> {
+    let mut problems = Problems::none();
+    let draft = draft_from_wire(wire, &mut problems);
+    problems.or(draft)
+}
