@@ -33,4 +33,13 @@ methods! {
     "StatusPageService/DeleteStatusPage" Editor status_page::delete;
     "StatusPageService/CreatePost" Editor status_page::create_post;
     "StatusPageService/DeletePost" Editor status_page::delete_post;
+
+    "IncidentService/ListIncidents" Viewer incident::list;
+    "IncidentService/GetIncident" Viewer incident::get;
+    "IncidentService/Explain" Viewer incident::explain;
+    "IncidentService/Acknowledge" Editor incident::acknowledge;
+    "IncidentService/Resolve" Editor incident::resolve;
+    "IncidentService/Comment" Editor incident::comment;
+
+    "EventService/Watch" Viewer event::watch;
 }

@@ -56,6 +56,18 @@ pub(super) fn fill<M: Message>(size: usize, items: impl IntoIterator<Item = M>) 
     (page, false)
 }
 
+/// A page of up to `size` of the `found` items, and the token of its last item if more follow.
+pub(super) fn fill_with_token<T, M: Message>(
+    size: usize,
+    found: &[T],
+    to_wire: impl Fn(&T) -> M,
+    token: impl Fn(&T) -> String,
+) -> (Vec<M>, String) {
+    let (page, more) = fill(size, found.iter().map(to_wire));
+    let last = found[..page.len()].last().filter(|_| more);
+    (page, last.map(token).unwrap_or_default())
+}
+
 /// Which page of a list by name is wanted. The token of a page is the last name of the one before.
 pub(super) struct ByName {
     size: usize,

@@ -35,10 +35,8 @@ use vigilmon_proto::v1::audit_service_server::AuditServiceServer;
 use vigilmon_proto::v1::channel_service_server::ChannelServiceServer;
 use vigilmon_proto::v1::config_service_server::ConfigServiceServer;
 use vigilmon_proto::v1::demo_service_server::DemoServiceServer;
-use vigilmon_proto::v1::event_service_server::EventServiceServer;
 use vigilmon_proto::v1::fleet_service_server::FleetServiceServer;
 use vigilmon_proto::v1::heartbeat_service_server::HeartbeatServiceServer;
-use vigilmon_proto::v1::incident_service_server::IncidentServiceServer;
 use vigilmon_proto::v1::monitor_service_server::MonitorServiceServer;
 use vigilmon_proto::v1::result_service_server::ResultServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
@@ -55,11 +53,9 @@ mod channel;
 mod config;
 mod demo;
 mod error;
-mod event;
 mod filter;
 mod fleet;
 mod heartbeat;
-mod incident;
 mod methods;
 mod monitor;
 mod page;
@@ -175,14 +171,12 @@ pub(crate) async fn router(
         .add_service(bounded!(MonitorServiceServer, api.clone()))
         .add_service(bounded!(HeartbeatServiceServer, api.clone()))
         .add_service(bounded!(ResultServiceServer, api.clone()))
-        .add_service(bounded!(IncidentServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
         .add_service(
             bounded!(ConfigServiceServer, api.clone()).max_decoding_message_size(CONFIGURATION_MAX),
         )
         .add_service(bounded!(TokenServiceServer, api.clone()))
         .add_service(bounded!(AuditServiceServer, api.clone()))
-        .add_service(bounded!(EventServiceServer, api.clone()))
         .add_service(bounded!(SignInServiceServer, api.clone()))
         .add_service(bounded!(AdminServiceServer, api.clone()))
         .add_service(bounded!(FleetServiceServer, api));

@@ -1,0 +1,135 @@
+//! Incidents.
+
+use std::sync::Arc;
+
+use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::incident::Incident;
+use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
+use vigilmon_proto::v1;
+
+use super::{Editor, Object, Result, Viewer, error, page};
+use crate::engine::IncidentPlace;
+
+/// Longest note and comment, in characters.
+const NOTE_MAX: usize = 2000;
+/// Fewest characters that stand for an incident's id.
+const PREFIX_MIN: usize = 4;
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListIncidentsRequest,
+) -> Result<v1::ListIncidentsResponse> {
+    let size = page::size(request.page_size)?;
+    let place = page::token(&request.page_token, IncidentPlace::read)?;
+    let monitor = monitor_id(ctx, &request.monitor)?;
+    let found = ctx
+        .incidents_behind(monitor, place, request.open_only, size + 1)
+        .await?;
+    let (incidents, next_page_token) = page::fill_with_token(
+        size,
+        &found,
+        |one| to_wire(ctx, one, Detail::WithoutTransitions),
+        |one| IncidentPlace::of(one).write(),
+    );
+    Ok(v1::ListIncidentsResponse {
+        incidents,
+        next_page_token,
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetIncidentRequest) -> Result<v1::Incident> {
+    let incident = find(ctx, &request.r#ref).await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+pub(crate) async fn acknowledge(
+    ctx: &Editor,
+    request: v1::AcknowledgeIncidentRequest,
+) -> Result<v1::Incident> {
+    let id = find_id(ctx, &request.r#ref).await?;
+    let note = note("note", request.note)?;
+    let incident = ctx.acknowledge(id, note).await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+pub(crate) async fn resolve(
+    ctx: &Editor,
+    request: v1::ResolveIncidentRequest,
+) -> Result<v1::Incident> {
+    let id = find_id(ctx, &request.r#ref).await?;
+    let incident = ctx.resolve(id, request.force).await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+pub(crate) async fn comment(
+    ctx: &Editor,
+    request: v1::CommentIncidentRequest,
+) -> Result<v1::Incident> {
+    let id = find_id(ctx, &request.r#ref).await?;
+    let text = note("text", request.text)?;
+    if text.is_empty() {
+        return Err(error::absent("text"));
+    }
+    let incident = ctx.comment(id, text).await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+pub(crate) async fn explain(
+    ctx: &Viewer,
+    request: v1::ExplainIncidentRequest,
+) -> Result<v1::ExplainIncidentResponse> {
+    let incident = find(ctx, &request.r#ref).await?;
+    Ok(v1::ExplainIncidentResponse {
+        incident: Some(to_wire(ctx, &incident, Detail::Evidence)),
+    })
+}
+
+fn to_wire(ctx: &Viewer, incident: &Incident, detail: Detail) -> v1::Incident {
+    let url = format!("{}/incidents/{}", ctx.public_url(), incident.id);
+    incident_to_wire(incident, ctx.project(), url, detail)
+}
+
+/// Finds an incident by its ID or an unambiguous prefix of it.
+pub(crate) async fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Incident>> {
+    Ok(ctx.incident_ever(find_id(ctx, reference).await?).await?)
+}
+
+async fn find_id(ctx: &Viewer, text: &str) -> Result<IncidentId> {
+    if let Ok(id) = text.parse() {
+        return Ok(id);
+    }
+    let begin = text.to_ascii_lowercase();
+    if begin.len() < PREFIX_MIN {
+        let hint = format!("specify at least {PREFIX_MIN} characters of the incident ID");
+        return Err(error::not_found(Object::Incident, text).or_hint(&hint));
+    }
+    let found = ctx.incidents_beginning(&begin).await;
+    match found?[..] {
+        [] => Err(error::not_found(Object::Incident, text)),
+        [only] => Ok(only),
+        _ => Err(error::rejected(
+            format!("more than one incident ID starts with `{begin}`"),
+            "specify more characters of the ID",
+        )),
+    }
+}
+
+/// The monitor that a filter selects. A deleted monitor can be selected by its ID.
+fn monitor_id(ctx: &Viewer, reference: &str) -> Result<Option<MonitorId>> {
+    if reference.is_empty() {
+        return Ok(None);
+    }
+    match (ctx.monitor(reference), reference.parse()) {
+        (Ok(monitor), _) => Ok(Some(monitor.id)),
+        (Err(_), Ok(id)) => Ok(Some(id)),
+        (Err(error), Err(_)) => Err(error.into()),
+    }
+}
+
+fn note(field: &str, text: String) -> Result<String> {
+    if text.chars().count() > NOTE_MAX {
+        let remedy = format!("use at most {NOTE_MAX} characters");
+        return Err(error::invalid_field(field, "is too long", &remedy));
+    }
+    Ok(text.trim().to_owned())
+}
