@@ -1,6 +1,8 @@
 //! The method table: each public RPC, the role that it requires and the function that implements it.
 //! An RPC without a row cannot be called.
 
+use vigilmon_proto::limits::CONFIGURATION_MAX;
+
 use super::method::handler;
 use super::*;
 
@@ -42,4 +44,10 @@ methods! {
     "IncidentService/Comment" Editor incident::comment;
 
     "EventService/Watch" Viewer event::watch;
+
+    "ConfigService/Export" Viewer config::export;
+    "ConfigService/PreviewRemoval" Viewer config::preview_removal;
+    "ConfigService/Plan" Editor config::plan { request_max: CONFIGURATION_MAX };
+    "ConfigService/Apply" Editor config::apply { request_max: CONFIGURATION_MAX };
+    "ConfigService/ReassignRegion" Editor config::reassign_region;
 }

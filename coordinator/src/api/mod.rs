@@ -27,6 +27,7 @@ use crate::web_sessions::WebSessions;
 mod delegate;
 
 pub(crate) mod access;
+mod config;
 mod context;
 mod error;
 mod event;

@@ -28,12 +28,11 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tower::{Layer, ServiceExt};
-use vigilmon_proto::limits::{AGENT_MESSAGE_MAX, CONFIGURATION_MAX, REQUEST_MAX, RESPONSE_MAX};
+use vigilmon_proto::limits::{AGENT_MESSAGE_MAX, REQUEST_MAX, RESPONSE_MAX};
 use vigilmon_proto::v1::admin_service_server::AdminServiceServer;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
 use vigilmon_proto::v1::audit_service_server::AuditServiceServer;
 use vigilmon_proto::v1::channel_service_server::ChannelServiceServer;
-use vigilmon_proto::v1::config_service_server::ConfigServiceServer;
 use vigilmon_proto::v1::demo_service_server::DemoServiceServer;
 use vigilmon_proto::v1::fleet_service_server::FleetServiceServer;
 use vigilmon_proto::v1::heartbeat_service_server::HeartbeatServiceServer;
@@ -50,7 +49,6 @@ pub mod agent;
 mod audit;
 mod auth;
 mod channel;
-mod config;
 mod demo;
 mod error;
 mod filter;
@@ -172,9 +170,6 @@ pub(crate) async fn router(
         .add_service(bounded!(HeartbeatServiceServer, api.clone()))
         .add_service(bounded!(ResultServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
-        .add_service(
-            bounded!(ConfigServiceServer, api.clone()).max_decoding_message_size(CONFIGURATION_MAX),
-        )
         .add_service(bounded!(TokenServiceServer, api.clone()))
         .add_service(bounded!(AuditServiceServer, api.clone()))
         .add_service(bounded!(SignInServiceServer, api.clone()))

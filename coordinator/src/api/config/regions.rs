@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tonic::Status;
 use vigilmon_common::fleet::coverage::RegionChange;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
@@ -10,47 +9,44 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 
-use super::{count, problems_to_wire};
-use crate::engine::{Actor, Configuration, Object, Plan, Save};
-use crate::grpc::filter::Filter;
-use crate::grpc::{Api, error};
+use super::{count, plan_steps, problems_to_wire};
+use crate::api::filter::Filter;
+use crate::api::{Editor, Object, Result, error};
+use crate::engine::{Configuration, Plan, Save};
 
-impl Api {
-    pub(super) async fn change_region(
-        &self,
-        by: Actor,
-        request: v1::ReassignRegionRequest,
-    ) -> Result<v1::ReassignRegionResponse, Status> {
-        let on = self.engine.configuration();
-        let change = requested_change(&request, &on)?;
-        let filter = Filter::asked::<v1::MonitorStatus>(Vec::new(), request.labels)?;
-        let plan = match plan(&change, &filter, &on, self.engine.clock().now()) {
-            Ok(plan) => plan,
-            // A status holds only a few problems, so a dry run returns them in the response.
-            Err(problems) if request.dry_run => {
-                return Ok(v1::ReassignRegionResponse {
-                    problems: problems_to_wire(&problems),
-                    ..Default::default()
-                });
-            }
-            Err(problems) => return Err(error::invalid(&problems)),
-        };
-        let response = v1::ReassignRegionResponse {
-            steps: self.plan_steps(&on, &plan),
-            unchanged: count(plan.unchanged),
-            problems: Vec::new(),
-        };
-        if !request.dry_run {
-            self.engine.apply(by, plan).await.map_err(error::status)?;
+pub(crate) async fn reassign_region(
+    ctx: &Editor,
+    request: v1::ReassignRegionRequest,
+) -> Result<v1::ReassignRegionResponse> {
+    let on = ctx.configuration();
+    let change = requested_change(&request, &on)?;
+    let filter = Filter::asked::<v1::MonitorStatus>(Vec::new(), request.labels)?;
+    let plan = match plan(&change, &filter, &on, ctx.now()) {
+        Ok(plan) => plan,
+        // A status holds only a few problems, so a dry run returns them in the response.
+        Err(problems) if request.dry_run => {
+            return Ok(v1::ReassignRegionResponse {
+                problems: problems_to_wire(&problems),
+                ..Default::default()
+            });
         }
-        Ok(response)
+        Err(problems) => return Err(problems.into()),
+    };
+    let response = v1::ReassignRegionResponse {
+        steps: plan_steps(ctx, &on, &plan),
+        unchanged: count(plan.unchanged),
+        problems: Vec::new(),
+    };
+    if !request.dry_run {
+        ctx.apply(plan).await?;
     }
+    Ok(response)
 }
 
 fn requested_change(
     request: &v1::ReassignRegionRequest,
     on: &Configuration,
-) -> Result<RegionChange, Status> {
+) -> Result<RegionChange> {
     let existing = |id: &str| {
         let region = Region::parse(id).ok();
         let region = region.filter(|region| on.regions.contains_key(region));

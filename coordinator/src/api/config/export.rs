@@ -4,7 +4,6 @@
 //! and reported, because an empty matcher would match everything.
 
 use prost::Message;
-use tonic::Status;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
@@ -23,6 +22,7 @@ use vigilmon_proto::limits::PAGE_BYTES;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 
+use crate::api::{Result, error};
 use crate::engine::Configuration;
 use crate::secret::SecretKey;
 
@@ -36,7 +36,7 @@ pub(super) struct Export<'a> {
 
 impl Export<'_> {
     /// The configuration in parts that fit the message size limit of any client.
-    pub(super) fn parts(&self) -> Result<Vec<v1::Configuration>, Status> {
+    pub(super) fn parts(&self) -> Result<Vec<v1::Configuration>> {
         let regions = self.on.regions.values().map(|region| v1::Region {
             id: region.region.to_string(),
             display_name: region.display_name.clone().unwrap_or_default(),
@@ -62,7 +62,7 @@ impl Export<'_> {
             .map(|channel| channel.name.clone())
     }
 
-    fn channels(&self, parts: &mut Parts) -> Result<(), Status> {
+    fn channels(&self, parts: &mut Parts) -> Result<()> {
         let mut channels: Vec<&Channel> = self.on.channels.values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         for channel in channels {
@@ -182,15 +182,18 @@ impl Export<'_> {
 }
 
 /// Replaces the placeholders of a channel with its decrypted secrets.
-fn reveal(wire: &mut Kind, channel: &Channel, key: &SecretKey) -> Result<(), Status> {
+fn reveal(wire: &mut Kind, channel: &Channel, key: &SecretKey) -> Result<()> {
     let decrypt = |sealed: &Sealed| match key.unseal_text(&sealed.0) {
         Ok(text) => Ok(String::clone(&text)),
-        Err(error) => Err(Status::failed_precondition(format!(
-            "cannot decrypt the secrets of channel `{}`: {error}",
-            channel.name
-        ))),
+        Err(cause) => {
+            let name = &channel.name;
+            Err(error::rejected(
+                format!("cannot decrypt the secrets of channel `{name}`: {cause}"),
+                "",
+            ))
+        }
     };
-    let fill = |text: &mut String, stored: Option<&StoredValue>| -> Result<(), Status> {
+    let fill = |text: &mut String, stored: Option<&StoredValue>| -> Result<()> {
         if let Some(StoredValue::Secret(sealed)) = stored {
             *text = decrypt(sealed)?;
         }

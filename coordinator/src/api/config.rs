@@ -1,0 +1,342 @@
+//! The configuration as a whole: planned on a copy of what exists, applied by the engine.
+//!
+//! Drafts and secrets are read here, as for single objects: a secret that equals the stored one
+//! is no change. Only an admin's export with `show_secrets` returns secrets.
+
+use std::collections::BTreeMap;
+
+use futures_util::stream;
+use vigilmon_common::fleet::coverage::quorum_warning;
+use vigilmon_common::monitor::MovedSecrets;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::plural::counted;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::references::Edit;
+use vigilmon_proto::convert::monitor::draft_over;
+use vigilmon_proto::convert::route::{self, unheard_to_wire};
+use vigilmon_proto::convert::spec::moved_secrets;
+use vigilmon_proto::convert::{heartbeat, silence, status_page};
+use vigilmon_proto::v1;
+
+use self::format::ChangeList;
+use super::warnings::add_warning;
+use super::{Admin, ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, error};
+use crate::engine::{Configuration, Plan, Wanted, WantedChannel, WantedRegion};
+use crate::token;
+
+mod export;
+mod format;
+mod regions;
+
+pub(crate) use regions::reassign_region;
+
+/// Most problems that one answer lists.
+const PROBLEMS_MAX: usize = 10_000;
+
+pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
+    let planned = planned(ctx, request.configuration, request.prune).await?;
+    let mut answer = v1::PlanResponse {
+        etag: planned.on.etag.clone(),
+        ..v1::PlanResponse::default()
+    };
+    match planned.plan {
+        Ok(plan) => {
+            answer.unchanged = count(plan.unchanged);
+            answer.steps = plan_steps(ctx, &planned.on, &plan);
+            answer.unheard = planned.unheard;
+            answer.notes = [plan.notes, plan.references.notes].concat();
+            add_warnings(&mut answer.steps, &planned.moved);
+        }
+        Err(problems) => answer.problems = problems_to_wire(&problems),
+    }
+    Ok(answer)
+}
+
+pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1::ApplyResponse> {
+    let planned = planned(ctx, request.configuration, request.prune).await?;
+    if !request.etag.is_empty() && request.etag != planned.on.etag {
+        return Err(ApiError::Conflict {
+            object: Object::Configuration,
+            reference: ctx.project().to_owned(),
+        });
+    }
+    let plan = planned.plan?;
+    if !plan.regions.is_empty() {
+        // Only admins manage regions. Anyone may list the existing ones unchanged.
+        ctx.require(RequiredRole::Admin, None)?;
+    }
+    let mut answer = v1::ApplyResponse {
+        unchanged: count(plan.unchanged),
+        steps: plan_steps(ctx, &planned.on, &plan),
+        secrets: planned.made,
+        notes: [plan.notes.as_slice(), &plan.references.notes].concat(),
+        unheard: planned.unheard,
+    };
+    add_warnings(&mut answer.steps, &planned.moved);
+    ctx.apply(plan).await?;
+    Ok(answer)
+}
+
+pub(crate) async fn preview_removal(
+    ctx: &Viewer,
+    request: v1::PreviewRemovalRequest,
+) -> Result<v1::PreviewRemovalResponse> {
+    let open = ctx.incidents(true);
+    let mut warnings = Vec::new();
+    let directory = ctx.resources();
+    let edit = match (
+        directory.find_watched(&request.id),
+        directory.channel(&request.id),
+    ) {
+        (Some(watched), _) => Edit::Remove([watched].into()),
+        (None, Some(channel)) => {
+            warnings.extend(channel.removal_warning(open.iter().map(|incident| &**incident)));
+            Edit::RemoveChannel(channel.id)
+        }
+        (None, None) => return Err(error::not_found(Object::Monitor, &request.id)),
+    };
+    let notes = directory.follow(&edit, ctx.now()).notes;
+    Ok(v1::PreviewRemovalResponse { notes, warnings })
+}
+
+pub(crate) async fn export(
+    ctx: &Viewer,
+    request: v1::ExportRequest,
+) -> Result<Streaming<v1::Configuration>> {
+    let admin = request
+        .show_secrets
+        .then(|| Admin::try_from(ctx))
+        .transpose()?;
+    if let Some(admin) = &admin {
+        admin.audit_secret_export().await?;
+    }
+    let export = export::Export {
+        on: &ctx.configuration(),
+        project: ctx.project(),
+        now: ctx.now(),
+        key: admin.as_ref().map(|admin| admin.secret_key()),
+    };
+    Ok(Streaming::new(stream::iter(export.parts()?)))
+}
+
+/// A plan, and what is needed to tell of it.
+struct Planned {
+    on: Configuration,
+    plan: Result<Plan, Problems>,
+    made: Vec<v1::MadeSecret>,
+    /// What nobody hears of any more once it is carried out.
+    unheard: Option<v1::Unheard>,
+    /// The monitors whose stored secrets an admin sends to a new destination.
+    moved: BTreeMap<Name, MovedSecrets>,
+}
+
+/// Adds a warning to the step of each monitor in `moved`.
+fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecrets>) {
+    for step in steps
+        .iter_mut()
+        .filter(|step| step.object == Object::Monitor.as_str())
+    {
+        if let Some(moved) = Name::parse(&step.name)
+            .ok()
+            .and_then(|name| moved.get(&name))
+        {
+            add_warning(&mut step.advice, &moved.warning());
+        }
+    }
+}
+
+fn plan_steps(ctx: &Viewer, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
+    let mut steps = ChangeList::of(on, plan).steps(plan, &ctx.incidents(true));
+    let now = ctx.now();
+    let with_agents = ctx.resources().regions_with_agents(now);
+    let saved = plan.monitors.iter().map(|save| &save.now);
+    let warnings: BTreeMap<&str, String> = saved
+        .filter(|monitor| !monitor.paused)
+        .filter_map(|m| Some((m.spec.name.as_str(), quorum_warning(&m.spec, &with_agents)?)))
+        .collect();
+    for step in &mut steps {
+        if step.object == Object::Monitor.as_str()
+            && let Some(warning) = warnings.get(step.name.as_str())
+        {
+            add_warning(&mut step.advice, warning);
+        }
+    }
+    steps
+}
+
+/// Thousands of drafts take a while: they are checked apart from the tasks.
+async fn planned(
+    ctx: &Editor,
+    wire: Option<v1::Configuration>,
+    prune: Option<v1::Prune>,
+) -> Result<Planned> {
+    let wire = wire.ok_or_else(|| error::absent("configuration"))?;
+    let ctx = ctx.clone();
+    let work = tokio::task::spawn_blocking(move || {
+        let on = ctx.configuration();
+        let mut reading = Reading {
+            ctx: &ctx,
+            on: &on,
+            problems: Problems::none(),
+            made: Vec::new(),
+            moved: BTreeMap::new(),
+        };
+        let wanted = reading.wanted(wire, prune);
+        let (problems, made, moved) = (reading.problems, reading.made, reading.moved);
+        let plan = ctx.plan(&on, &wanted, problems, &|| {
+            token::for_pings(ctx.secret_key()).1
+        });
+        let unheard = plan.as_ref().ok().and_then(|plan| {
+            let silenced = on.silenced_by(&on.with(plan));
+            unheard_to_wire(&silenced)
+        });
+        Planned {
+            on,
+            plan,
+            made,
+            unheard,
+            moved,
+        }
+    });
+    work.await
+        .map_err(|error| ApiError::Internal(error.to_string()))
+}
+
+/// What is wanted, as it is read from the wire.
+struct Reading<'a> {
+    ctx: &'a Editor,
+    on: &'a Configuration,
+    problems: Problems,
+    made: Vec<v1::MadeSecret>,
+    moved: BTreeMap<Name, MovedSecrets>,
+}
+
+impl Reading<'_> {
+    fn wanted(&mut self, wire: v1::Configuration, prune: Option<v1::Prune>) -> Wanted {
+        let regions = wire.regions.into_iter().map(|region| WantedRegion {
+            name: region.id,
+            display_name: region.display_name,
+        });
+        let mut wanted = Wanted {
+            regions: regions.collect(),
+            prune: prune.map(|prune| prune.labels.into_iter().collect()),
+            ..Wanted::default()
+        };
+        for (index, channel) in wire.channels.into_iter().enumerate() {
+            let channel = self.channel(&format!("channels[{index}]"), channel);
+            wanted.channels.push(channel);
+        }
+        for (index, route) in wire.routes.into_iter().enumerate() {
+            let mut below = Problems::none();
+            wanted
+                .routes
+                .push(route::draft_from_wire(route, &mut below));
+            self.problems
+                .extend_below(&format!("routes[{index}]"), below);
+        }
+        for (index, monitor) in wire.monitors.into_iter().enumerate() {
+            let spec = monitor.spec.unwrap_or_default();
+            let stored = Name::parse(&monitor.name)
+                .ok()
+                .and_then(|name| self.on.monitors.get(&name));
+            let mut below = Problems::none();
+            let stored = stored.map(|stored| &stored.spec);
+            let draft = draft_over(&monitor.name, &spec, stored, &mut below);
+            if let Some(stored) = stored
+                && let Some(moved) = moved_secrets(stored, &spec, &draft)
+            {
+                // Only an admin may send stored secrets to a new destination.
+                if self.ctx.has_role(RequiredRole::Admin) {
+                    self.moved.insert(stored.name.clone(), moved);
+                } else {
+                    below.extend(moved.problems());
+                }
+            }
+            self.problems
+                .extend_below(&format!("monitors[{index}]"), below);
+            wanted.monitors.push(draft);
+        }
+        for (index, heartbeat) in wire.heartbeats.into_iter().enumerate() {
+            let spec = heartbeat.spec.unwrap_or_default();
+            let mut below = Problems::none();
+            let draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut below);
+            self.problems
+                .extend_below(&format!("heartbeats[{index}]"), below);
+            wanted.heartbeats.push(draft);
+        }
+        for (index, page) in wire.status_pages.into_iter().enumerate() {
+            let mut below = Problems::none();
+            let draft = status_page::draft_from_wire(page, &mut below);
+            self.problems
+                .extend_below(&format!("status_pages[{index}]"), below);
+            wanted.status_pages.push(draft);
+        }
+        for (list, entries, drafts) in [
+            ("silences", wire.silences, &mut wanted.silences),
+            ("maintenance", wire.maintenance, &mut wanted.maintenance),
+        ] {
+            for (index, entry) in entries.into_iter().enumerate() {
+                let mut below = Problems::none();
+                drafts.push(silence::definition_from_wire(
+                    entry,
+                    list == "maintenance",
+                    &mut below,
+                ));
+                self.problems
+                    .extend_below(&format!("{list}[{index}]"), below);
+            }
+        }
+        wanted
+    }
+
+    fn channel(&mut self, at: &str, given: v1::Channel) -> WantedChannel {
+        let stored = self.on.channel_named(&given.name);
+        let stored = stored.map(|stored| &stored.kind);
+        let mut below = Problems::none();
+        let checker = self.ctx.channel_checker();
+        let sealed = checker.seal(given.kind.as_ref(), stored, &mut below);
+        let time_zone = Zone::parse(&given.time_zone, &mut below);
+        self.problems.extend_below(at, below);
+        let kind = sealed.map(|(kind, made)| {
+            self.made.extend(made.map(|secret| v1::MadeSecret {
+                channel: given.name.clone(),
+                secret,
+            }));
+            kind
+        });
+        WantedChannel {
+            name: given.name,
+            kind,
+            fallback: given.fallback,
+            time_zone,
+        }
+    }
+}
+
+fn problems_to_wire(problems: &Problems) -> Vec<v1::ConfigProblem> {
+    let all = problems.as_slice();
+    let mut wire: Vec<_> = all
+        .iter()
+        .take(PROBLEMS_MAX)
+        .map(|problem| v1::ConfigProblem {
+            field: problem.field.clone(),
+            message: problem.message.clone(),
+            remedy: problem.remedy.clone(),
+        })
+        .collect();
+    if all.len() > PROBLEMS_MAX {
+        wire.push(v1::ConfigProblem {
+            message: format!(
+                "{} not shown",
+                counted(all.len() - PROBLEMS_MAX, "more problem")
+            ),
+            ..v1::ConfigProblem::default()
+        });
+    }
+    wire
+}
+
+fn count(n: usize) -> u32 {
+    u32::try_from(n).unwrap_or(u32::MAX)
+}
