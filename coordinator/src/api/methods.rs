@@ -6,6 +6,8 @@ use vigilmon_proto::limits::CONFIGURATION_MAX;
 use super::method::handler;
 use super::*;
 
+const VIEW_PING_URLS: &str = "view ping URLs or the ping key";
+
 /// A row is `"Service/Rpc" Role function;`, optionally with other fields of [`Method`] in braces.
 macro_rules! methods {
     ($($name:literal $role:ident $function:path $({ $($field:ident: $value:expr),* })?;)*) => {
@@ -50,4 +52,32 @@ methods! {
     "ConfigService/Plan" Editor config::plan { request_max: CONFIGURATION_MAX };
     "ConfigService/Apply" Editor config::apply { request_max: CONFIGURATION_MAX };
     "ConfigService/ReassignRegion" Editor config::reassign_region;
+
+    "MonitorService/ListMonitors" Viewer monitor::list;
+    "MonitorService/GetMonitor" Viewer monitor::get;
+    "MonitorService/CreateMonitor" Editor monitor::create;
+    "MonitorService/UpdateMonitor" Editor monitor::update;
+    "MonitorService/DeleteMonitor" Editor monitor::delete;
+    "MonitorService/Pause" Editor monitor::pause;
+    "MonitorService/Resume" Editor monitor::resume;
+    "MonitorService/Check" Editor monitor::check;
+    "MonitorService/GetState" Viewer monitor::state;
+
+    "ResultService/ListResults" Viewer result::list;
+    "ResultService/GetResponseTimes" Viewer result::response_times;
+    "ResultService/GetUptime" Viewer uptime::get;
+
+    "HeartbeatService/ListHeartbeats" Viewer heartbeat::list;
+    "HeartbeatService/GetHeartbeat" Viewer heartbeat::get;
+    "HeartbeatService/CreateHeartbeat" Editor heartbeat::create;
+    "HeartbeatService/UpdateHeartbeat" Editor heartbeat::update;
+    "HeartbeatService/DeleteHeartbeat" Editor heartbeat::delete;
+    "HeartbeatService/Pause" Editor heartbeat::pause;
+    "HeartbeatService/Resume" Editor heartbeat::resume;
+    "HeartbeatService/RotateToken" Editor heartbeat::rotate_token;
+    "HeartbeatService/ListPings" Viewer ping::list;
+    "HeartbeatService/GetPingBody" Viewer ping::body;
+    "HeartbeatService/GetPingUrl" Editor ping::url { action: Some(VIEW_PING_URLS) };
+    "HeartbeatService/GetPingKey" Editor ping::key { action: Some(VIEW_PING_URLS) };
+    "HeartbeatService/RotatePingKey" Editor ping::rotate_key;
 }

@@ -35,9 +35,6 @@ use vigilmon_proto::v1::audit_service_server::AuditServiceServer;
 use vigilmon_proto::v1::channel_service_server::ChannelServiceServer;
 use vigilmon_proto::v1::demo_service_server::DemoServiceServer;
 use vigilmon_proto::v1::fleet_service_server::FleetServiceServer;
-use vigilmon_proto::v1::heartbeat_service_server::HeartbeatServiceServer;
-use vigilmon_proto::v1::monitor_service_server::MonitorServiceServer;
-use vigilmon_proto::v1::result_service_server::ResultServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
 use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 
@@ -53,16 +50,12 @@ mod demo;
 mod error;
 mod filter;
 mod fleet;
-mod heartbeat;
 mod methods;
-mod monitor;
 mod page;
-mod results;
 mod sign_in;
 mod status;
 mod token;
 mod unheard;
-mod uptime;
 
 /// How often a connection without traffic is tested.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
@@ -166,9 +159,6 @@ pub(crate) async fn router(
                 .max_decoding_message_size(AGENT_MESSAGE_MAX)
                 .max_encoding_message_size(AGENT_MESSAGE_MAX),
         )
-        .add_service(bounded!(MonitorServiceServer, api.clone()))
-        .add_service(bounded!(HeartbeatServiceServer, api.clone()))
-        .add_service(bounded!(ResultServiceServer, api.clone()))
         .add_service(bounded!(ChannelServiceServer, api.clone()))
         .add_service(bounded!(TokenServiceServer, api.clone()))
         .add_service(bounded!(AuditServiceServer, api.clone()))

@@ -1,0 +1,165 @@
+//! Heartbeats. Their ping URLs and pings are in `ping`.
+
+use std::sync::Arc;
+
+use vigilmon_common::heartbeat::{Heartbeat, HeartbeatSpec, View, slug};
+use vigilmon_common::id::MonitorId;
+use vigilmon_proto::convert::heartbeat::{draft_from_wire, edited, heartbeat_to_wire};
+use vigilmon_proto::convert::span;
+use vigilmon_proto::v1;
+
+use super::filter::Filter;
+use super::warnings::unrouted;
+use super::{ApiError, Editor, Result, Viewer, error, etag, page, ping, uptime};
+use crate::token;
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListHeartbeatsRequest,
+) -> Result<v1::ListHeartbeatsResponse> {
+    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let filter = Filter::asked::<v1::HeartbeatStatus>(request.statuses, request.labels)?;
+    let (found, total) = {
+        let directory = ctx.resources();
+        let statuses = ctx.heartbeat_statuses().read();
+        let status = |of: MonitorId| Some(v1::HeartbeatStatus::from(statuses.get(&of)?.status));
+        let takes = |one: &&Arc<Heartbeat>| {
+            filter.takes(&one.spec.labels, || status(one.id).map(i32::from))
+        };
+        let wanted: Vec<_> = directory.heartbeats().filter(takes).collect();
+        let found = page.of(wanted.iter().copied(), |one| one.spec.name.as_str());
+        (found, wanted.len())
+    };
+    let ids = found.iter().map(|heartbeat| heartbeat.id).collect();
+    let views = ctx.heartbeat_views(Some(ids)).await?;
+    let wire = found
+        .iter()
+        .map(|one| to_wire(ctx, one, views.get(&one.id)));
+    let (heartbeats, next_page_token) = page.fill(wire, |heartbeat| &heartbeat.name);
+    Ok(v1::ListHeartbeatsResponse {
+        heartbeats,
+        next_page_token,
+        total_size: i32::try_from(total).unwrap_or(i32::MAX),
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetHeartbeatRequest) -> Result<v1::Heartbeat> {
+    let heartbeat = find(ctx, &request.r#ref)?;
+    Ok(with_state(ctx, &heartbeat).await)
+}
+
+pub(crate) async fn create(
+    ctx: &Editor,
+    request: v1::CreateHeartbeatRequest,
+) -> Result<v1::Heartbeat> {
+    let given = request
+        .heartbeat
+        .ok_or_else(|| error::absent("heartbeat"))?;
+    let draft = draft_from_wire(&given.name, &given.spec.unwrap_or_default())?;
+    let (secret, token) = token::for_pings(ctx.secret_key());
+    let heartbeat = ctx.create_heartbeat(draft, token).await?;
+    Ok(v1::Heartbeat {
+        ping_url: ping::url_for(ctx, &secret),
+        ..after_change(ctx, None, &heartbeat).await
+    })
+}
+
+pub(crate) async fn update(
+    ctx: &Editor,
+    request: v1::UpdateHeartbeatRequest,
+) -> Result<v1::Heartbeat> {
+    let given = request
+        .heartbeat
+        .ok_or_else(|| error::absent("heartbeat"))?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let (id, version) = (stored.id.to_string(), etag(&given.etag));
+    let edit = move |stored: &HeartbeatSpec| edited(stored, &given, &mask);
+    let heartbeat = ctx.update_heartbeat(&id, version, edit).await?;
+    let mut wire = after_change(ctx, Some(&stored), &heartbeat).await;
+    let former = slug(stored.spec.name.as_str());
+    if former != wire.slug && ctx.ping_key().is_some() {
+        wire.former_slug = former;
+    }
+    Ok(wire)
+}
+
+pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteHeartbeatRequest) -> Result<()> {
+    find(ctx, &request.r#ref)?;
+    ctx.remove_heartbeat(&request.r#ref, etag(&request.etag))
+        .await
+}
+
+pub(crate) async fn pause(
+    ctx: &Editor,
+    request: v1::PauseHeartbeatRequest,
+) -> Result<v1::Heartbeat> {
+    set_paused(ctx, &request.r#ref, true).await
+}
+
+pub(crate) async fn resume(
+    ctx: &Editor,
+    request: v1::ResumeHeartbeatRequest,
+) -> Result<v1::Heartbeat> {
+    set_paused(ctx, &request.r#ref, false).await
+}
+
+pub(crate) async fn rotate_token(
+    ctx: &Editor,
+    request: v1::RotateTokenRequest,
+) -> Result<v1::Heartbeat> {
+    let overlap = request.overlap.as_ref().map(|wire| {
+        let remedy = "use 0s to 30 days, or omit it for the default of 1 day";
+        span(wire).ok_or_else(|| error::invalid_field("overlap", "is out of range", remedy))
+    });
+    let overlap = overlap.transpose()?;
+    find(ctx, &request.r#ref)?;
+    let (secret, token) = token::for_pings(ctx.secret_key());
+    let heartbeat = ctx
+        .rotate_ping_token(&request.r#ref, token, overlap)
+        .await?;
+    Ok(v1::Heartbeat {
+        ping_url: ping::url_for(ctx, &secret),
+        ..with_state(ctx, &heartbeat).await
+    })
+}
+
+/// Finds a heartbeat by ID or name.
+pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Heartbeat>> {
+    ctx.heartbeat(reference)
+        .map_err(|error| match ctx.monitor(reference) {
+            Ok(_) => ApiError::from(error).or_hint("this is a monitor: use `vigilmon monitor`"),
+            Err(_) => error.into(),
+        })
+}
+
+async fn set_paused(ctx: &Editor, reference: &str, paused: bool) -> Result<v1::Heartbeat> {
+    let stored = find(ctx, reference)?;
+    let heartbeat = ctx.pause_heartbeat(reference, paused).await?;
+    Ok(after_change(ctx, Some(&stored), &heartbeat).await)
+}
+
+/// The response to a change, with the warning that it causes.
+async fn after_change(
+    ctx: &Viewer,
+    stored: Option<&Heartbeat>,
+    heartbeat: &Heartbeat,
+) -> v1::Heartbeat {
+    v1::Heartbeat {
+        unheard: unrouted(ctx, stored.map(Into::into), heartbeat.into()),
+        ..with_state(ctx, heartbeat).await
+    }
+}
+
+async fn with_state(ctx: &Viewer, heartbeat: &Heartbeat) -> v1::Heartbeat {
+    // A heartbeat that was just deleted has no state, but is still returned.
+    let views = ctx.heartbeat_views(Some(vec![heartbeat.id])).await;
+    to_wire(ctx, heartbeat, views.unwrap_or_default().get(&heartbeat.id))
+}
+
+fn to_wire(ctx: &Viewer, heartbeat: &Heartbeat, view: Option<&View>) -> v1::Heartbeat {
+    v1::Heartbeat {
+        uptime: uptime::recent(ctx, heartbeat.id),
+        ..heartbeat_to_wire(heartbeat, ctx.project(), view, &|id| ctx.channel_name(id))
+    }
+}

@@ -1,0 +1,205 @@
+//! Monitors and on-demand checks.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt;
+use tokio::sync::oneshot;
+use tokio_stream::wrappers::ReceiverStream;
+use vigilmon_common::decide::View;
+use vigilmon_common::fleet::coverage::quorum_warning;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::{Monitor, MonitorSpec};
+use vigilmon_proto::convert::monitor::{
+    draft_from_wire, edited, edited_masked, monitor_to_wire, state_to_wire,
+};
+use vigilmon_proto::convert::outcome::outcome_to_wire;
+use vigilmon_proto::convert::spec::moved_secrets;
+use vigilmon_proto::convert::{duration, timestamp};
+use vigilmon_proto::v1;
+
+use super::filter::Filter;
+use super::warnings::{add_warning, unrouted};
+use super::{ApiError, Editor, RequiredRole, Result, Streaming, Viewer, error, etag, page, uptime};
+use crate::engine::{CheckRow, CheckTarget};
+
+/// The name under which an unsaved monitor is checked.
+const UNSTORED: &str = "check";
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListMonitorsRequest,
+) -> Result<v1::ListMonitorsResponse> {
+    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let filter = Filter::asked::<v1::MonitorStatus>(request.statuses, request.labels)?;
+    let (found, total) = {
+        let directory = ctx.resources();
+        let statuses = ctx.statuses().read();
+        let status = |of: MonitorId| Some(v1::MonitorStatus::from(statuses.get(&of)?.status));
+        let takes =
+            |one: &&Arc<Monitor>| filter.takes(&one.spec.labels, || status(one.id).map(i32::from));
+        let wanted: Vec<_> = directory.monitors().filter(takes).collect();
+        let found = page.of(wanted.iter().copied(), |monitor| monitor.spec.name.as_str());
+        (found, wanted.len())
+    };
+    let ids: Vec<MonitorId> = found.iter().map(|monitor| monitor.id).collect();
+    let views = ctx.views(Some(&ids)).await?;
+    let wire = found
+        .iter()
+        .map(|one| to_wire(ctx, one, views.get(&one.id)));
+    let (monitors, next_page_token) = page.fill(wire, |monitor| &monitor.name);
+    Ok(v1::ListMonitorsResponse {
+        monitors,
+        next_page_token,
+        total_size: i32::try_from(total).unwrap_or(i32::MAX),
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetMonitorRequest) -> Result<v1::Monitor> {
+    let monitor = find(ctx, &request.r#ref)?;
+    Ok(with_state(ctx, &monitor).await)
+}
+
+pub(crate) async fn create(ctx: &Editor, request: v1::CreateMonitorRequest) -> Result<v1::Monitor> {
+    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    let spec = given.spec.unwrap_or_default();
+    let draft = draft_from_wire(&given.name, &spec)?;
+    let monitor = ctx.create_monitor(draft).await?;
+    Ok(after_change(ctx, None, &monitor).await)
+}
+
+pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<v1::Monitor> {
+    let is_admin = ctx.has_role(RequiredRole::Admin);
+    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let (id, version) = (stored.id.to_string(), etag(&given.etag));
+    let (report_moved, mut moved) = oneshot::channel();
+    // Checked inside the edit, so that a concurrent update cannot add a secret unnoticed.
+    let edit = move |stored: &MonitorSpec| {
+        let draft = edited(stored, &given, &mask)?;
+        if let Some(moved) = moved_secrets(stored, &edited_masked(stored, &given, &mask), &draft) {
+            if !is_admin {
+                return Err(moved.problems());
+            }
+            // Fails only if the client has disconnected.
+            let _ = report_moved.send(moved);
+        }
+        Ok(draft)
+    };
+    let monitor = ctx.update_monitor(&id, version, edit).await?;
+    let mut response = after_change(ctx, Some(&stored), &monitor).await;
+    if let Ok(moved) = moved.try_recv() {
+        add_warning(&mut response.advice, &moved.warning());
+    }
+    Ok(response)
+}
+
+pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteMonitorRequest) -> Result<()> {
+    find(ctx, &request.r#ref)?;
+    ctx.remove_monitor(&request.r#ref, etag(&request.etag))
+        .await
+}
+
+pub(crate) async fn pause(ctx: &Editor, request: v1::PauseMonitorRequest) -> Result<v1::Monitor> {
+    set_paused(ctx, &request.r#ref, true).await
+}
+
+pub(crate) async fn resume(ctx: &Editor, request: v1::ResumeMonitorRequest) -> Result<v1::Monitor> {
+    set_paused(ctx, &request.r#ref, false).await
+}
+
+pub(crate) async fn check(
+    ctx: &Editor,
+    request: v1::CheckMonitorRequest,
+) -> Result<Streaming<v1::CheckRow>> {
+    let target = match request.target.ok_or_else(|| error::absent("target"))? {
+        v1::check_monitor_request::Target::Ref(reference) => CheckTarget::Monitor(reference),
+        v1::check_monitor_request::Target::Spec(spec) => {
+            let draft = draft_from_wire(UNSTORED, &spec)?;
+            CheckTarget::Inline(Box::new(draft))
+        }
+    };
+    let (count, rows) = ctx.check(target)?;
+    let rows = ReceiverStream::new(rows).take(count);
+    Ok(Streaming::new(rows.map(|row| row_to_wire(&row))))
+}
+
+pub(crate) async fn state(ctx: &Viewer, request: v1::GetStateRequest) -> Result<v1::MonitorState> {
+    let monitor = find(ctx, &request.r#ref)?;
+    let view = ctx.view(monitor.id).await?;
+    Ok(state_to_wire(monitor.id, &monitor.spec, &view))
+}
+
+fn to_wire(ctx: &Viewer, monitor: &Monitor, view: Option<&View>) -> v1::Monitor {
+    v1::Monitor {
+        uptime: uptime::recent(ctx, monitor.id),
+        ..monitor_to_wire(monitor, ctx.project(), view, &|id| ctx.channel_name(id))
+    }
+}
+
+/// Finds a monitor by ID or name.
+pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Monitor>> {
+    ctx.monitor(reference)
+        .map_err(|error| match ctx.heartbeat(reference) {
+            Ok(_) => ApiError::from(error).or_hint("this is a heartbeat: use `vigilmon heartbeat`"),
+            Err(_) => error.into(),
+        })
+}
+
+async fn set_paused(ctx: &Editor, reference: &str, paused: bool) -> Result<v1::Monitor> {
+    let stored = find(ctx, reference)?;
+    let monitor = ctx.pause_monitor(reference, paused).await?;
+    Ok(after_change(ctx, Some(&stored), &monitor).await)
+}
+
+/// The response to a change, with the warnings that it causes.
+async fn after_change(ctx: &Viewer, stored: Option<&Monitor>, monitor: &Monitor) -> v1::Monitor {
+    let mut wire = with_state(ctx, monitor).await;
+    wire.unheard = unrouted(ctx, stored.map(Into::into), monitor.into());
+    let with_agents = ctx.resources().regions_with_agents(ctx.now());
+    if let Some(warning) = quorum_warning(&monitor.spec, &with_agents).filter(|_| !monitor.paused) {
+        add_warning(&mut wire.advice, &warning);
+    }
+    wire
+}
+
+async fn with_state(ctx: &Viewer, monitor: &Monitor) -> v1::Monitor {
+    // A monitor that was just deleted has no state, but is still returned.
+    let view = ctx.view(monitor.id).await.ok();
+    to_wire(ctx, monitor, view.as_ref())
+}
+
+fn row_to_wire(row: &CheckRow) -> v1::CheckRow {
+    let region = row.region.to_string();
+    let agent = row
+        .agent
+        .as_ref()
+        .map(|(_, name)| name.to_string())
+        .unwrap_or_default();
+    match &row.result {
+        Ok(result) => {
+            let (outcome, reason) = outcome_to_wire(&result.outcome);
+            let expiry = result.certificate.as_ref();
+            let name = expiry.and_then(|expiry| expiry.name());
+            v1::CheckRow {
+                certificate_expire_time: expiry.map(|expiry| timestamp(expiry.validity.not_after)),
+                certificate_name: name.unwrap_or_default().to_owned(),
+                region,
+                agent,
+                outcome: outcome.into(),
+                reason,
+                start_time: Some(timestamp(result.started)),
+                took: Some(duration(result.took)),
+                phases: Some((&result.phases).into()),
+                observation: result.observation.as_deref().map(Into::into),
+            }
+        }
+        Err(reason) => v1::CheckRow {
+            region,
+            agent,
+            outcome: v1::Outcome::Inconclusive.into(),
+            reason: Some(reason.into()),
+            ..v1::CheckRow::default()
+        },
+    }
+}

@@ -1,0 +1,173 @@
+//! Stored results, newest first, and response times.
+
+use std::time::Duration;
+
+use vigilmon_common::name::Region;
+use vigilmon_common::response_times::{SteppedSpan, Summary};
+use vigilmon_common::time::Time;
+use vigilmon_proto::convert::result::stored_to_wire;
+use vigilmon_proto::convert::{duration, time, timestamp};
+use vigilmon_proto::v1;
+
+use super::{Result, Viewer, error, page, uptime};
+
+/// How far back results are shown where the caller does not say.
+const SINCE_DEFAULT: Duration = Duration::from_secs(3600);
+/// How far back response times are shown where the caller does not say.
+const TIMES_SINCE_DEFAULT: Duration = Duration::from_hours(24);
+/// Most results that may share a start with the end of a page: agents of one monitor.
+const SAME_START_MAX: usize = 10_000;
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListResultsRequest,
+) -> Result<v1::ListResultsResponse> {
+    let monitor = ctx.monitor(&request.monitor)?;
+    let size = page::size(request.page_size)?;
+    let place = page::token(&request.page_token, Place::read)?;
+    let now = ctx.now();
+    let until = request.until.as_ref().map_or(now, time);
+    let from = request.since.as_ref().map_or(now - SINCE_DEFAULT, time);
+    let to = place.as_ref().map_or(until, Place::behind);
+    let limit = size + 1 + place.as_ref().map_or(0, |place| place.skip);
+    let found = ctx
+        .results(&monitor, region(&request.region)?, (from, to), limit)
+        .await?;
+    let skip = place.as_ref().map_or(0, |place| {
+        let same = found
+            .iter()
+            .take_while(|one| one.result.started >= place.started);
+        same.count().min(place.skip)
+    });
+    let rest = &found[skip..];
+    let wire = rest
+        .iter()
+        .map(|one| stored_to_wire(&one.result, one.region.as_str()));
+    let (results, more) = page::fill(size, wire);
+    let shown = rest[..results.len()].iter().map(|one| one.result.started);
+    let next = more.then(|| Place::at_end(place, shown.collect()));
+    Ok(v1::ListResultsResponse {
+        results,
+        next_page_token: next.map(|place| place.write()).unwrap_or_default(),
+    })
+}
+
+pub(crate) async fn response_times(
+    ctx: &Viewer,
+    request: v1::GetResponseTimesRequest,
+) -> Result<v1::GetResponseTimesResponse> {
+    let monitor = ctx.monitor(&request.monitor)?;
+    let wanted = region(&request.region)?;
+    let (since, until) = (request.since.as_ref(), request.until.as_ref());
+    let asked = uptime::span(ctx, since, until, TIMES_SINCE_DEFAULT)?;
+    let span = SteppedSpan::new(asked.from, asked.to, ctx.now());
+    let points = ctx.response_times(&monitor, span).await?;
+    let mut regions: Vec<v1::RegionResponseTimes> = Vec::new();
+    let points = points
+        .into_iter()
+        .filter(|((region, _), _)| wanted.as_ref().is_none_or(|wanted| wanted == region));
+    let points: Vec<_> = points.collect();
+    for same in points.chunk_by(|((a, _), _), ((b, _), _)| a == b) {
+        let mut whole = Summary::default();
+        same.iter().for_each(|(_, summary)| whole.merge(summary));
+        let points = same.iter().filter(|(_, summary)| summary.took.count() > 0);
+        regions.push(v1::RegionResponseTimes {
+            region: same[0].0.0.to_string(),
+            whole: Some(summary_to_wire(span.from, &whole)),
+            points: points
+                .map(|((_, at), summary)| summary_to_wire(*at, summary))
+                .collect(),
+        });
+    }
+    Ok(v1::GetResponseTimesResponse {
+        step: Some(duration(span.step)),
+        regions,
+    })
+}
+
+fn summary_to_wire(at: Time, summary: &Summary) -> v1::ResponseTimes {
+    v1::ResponseTimes {
+        time: Some(timestamp(at)),
+        count: summary.took.count(),
+        median: summary.median().map(duration),
+        p95: summary.p95().map(duration),
+        phases: Some((&summary.phases()).into()),
+    }
+}
+
+/// Where a page ended: at the start of its last result, of which `skip` were shown already.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+struct Place {
+    started: Time,
+    skip: usize,
+}
+
+impl Place {
+    fn read(text: &str) -> Option<Self> {
+        let (started, skip) = text.strip_prefix("r:")?.split_once(':')?;
+        let skip = skip.parse().ok().filter(|skip| *skip <= SAME_START_MAX)?;
+        Some(Self {
+            started: Time::from_millis(started.parse().ok()?),
+            skip,
+        })
+    }
+
+    fn write(self) -> String {
+        format!("r:{}:{}", self.started.as_millis(), self.skip)
+    }
+
+    /// The first moment that is not wanted any more.
+    fn behind(&self) -> Time {
+        self.started + Duration::from_millis(1)
+    }
+
+    fn at_end(before: Option<Self>, shown: Vec<Time>) -> Self {
+        let started = shown.last().copied().unwrap_or_default();
+        let same = shown.iter().filter(|at| **at == started).count();
+        let earlier = before.filter(|before| before.started == started);
+        Self {
+            started,
+            skip: same + earlier.map_or(0, |before| before.skip),
+        }
+    }
+}
+
+fn region(text: &str) -> Result<Option<Region>> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let refused = |error: vigilmon_common::name::InvalidName| {
+        error::invalid_field("region", "is not a valid region name", &error.to_string())
+    };
+    Region::parse(text).map(Some).map_err(refused)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn results_that_start_together_are_neither_repeated_nor_lost_at_a_page_end() {
+        let at = Time::from_secs;
+        let first = Place::at_end(None, vec![at(9), at(7), at(7)]);
+        assert_eq!(
+            first,
+            Place {
+                started: at(7),
+                skip: 2
+            }
+        );
+        let second = Place::at_end(Some(first), vec![at(7)]);
+        assert_eq!(
+            second,
+            Place {
+                started: at(7),
+                skip: 3
+            }
+        );
+        assert_eq!(Place::read(&second.write()), Some(second));
+        for bad in ["", "r:", "r:1", "r:x:1", "r:1:-1", "r:1:99999999", "n:api"] {
+            assert_eq!(Place::read(bad), None, "{bad}");
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Uptime reports.
+
+use std::time::Duration;
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::uptime::Span;
+use vigilmon_proto::convert::time;
+use vigilmon_proto::convert::uptime::{lately_to_wire, uptime_to_wire};
+use vigilmon_proto::v1;
+
+use super::{ApiError, Object, Result, Viewer, page};
+use crate::engine::Watched;
+
+/// The length of a report that has no start time.
+const SPAN_DEFAULT: Duration = Duration::from_hours(30 * 24);
+
+pub(crate) async fn get(
+    ctx: &Viewer,
+    request: v1::GetUptimeRequest,
+) -> Result<v1::GetUptimeResponse> {
+    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let span = span(
+        ctx,
+        request.since.as_ref(),
+        request.until.as_ref(),
+        SPAN_DEFAULT,
+    )?;
+    let wanted = named(ctx, &request.refs)?;
+    let found = page.of(&wanted, |one| one.name.as_str());
+    let uptimes = ctx.uptime(&found, span).await?;
+    let wire = found.iter().zip(&uptimes);
+    let wire = wire.map(|(one, uptime)| uptime_to_wire(one.id, one.name.as_str(), uptime));
+    let (uptimes, next_page_token) = page.fill(wire, |one| &one.name);
+    Ok(v1::GetUptimeResponse {
+        uptimes,
+        next_page_token,
+    })
+}
+
+/// The `uptime` field of a monitor or heartbeat.
+pub(super) fn recent(ctx: &Viewer, of: MonitorId) -> Vec<v1::RecentUptime> {
+    let uptimes = ctx.uptime_lately(&[of]);
+    uptimes.get(&of).map(lately_to_wire).unwrap_or_default()
+}
+
+/// The period of a report. It ends now at the latest, and lasts `default` if it has no start time.
+pub(super) fn span(
+    ctx: &Viewer,
+    since: Option<&prost_types::Timestamp>,
+    until: Option<&prost_types::Timestamp>,
+    default: Duration,
+) -> Result<Span> {
+    let now = ctx.now();
+    let to = until.map_or(now, time).min(now);
+    let from = since.map_or(to - default, time);
+    let mut problems = Problems::none();
+    if from >= now {
+        let remedy = "specify a time in the past, or a duration";
+        problems.add("since", format!("{from} is in the future"), remedy);
+    } else if from >= to {
+        let remedy = "specify an earlier start or a later end";
+        problems.add(
+            "since",
+            format!("{from} is not before the end time {to}"),
+            remedy,
+        );
+    }
+    Ok(problems.or(Span { from, to })?)
+}
+
+/// The monitors and heartbeats that are named, each once; all where none is.
+fn named(ctx: &Viewer, references: &[String]) -> Result<Vec<Watched>> {
+    if references.is_empty() {
+        return Ok(ctx.all_watched());
+    }
+    let mut found: Vec<Watched> = Vec::new();
+    let mut absent = Vec::new();
+    for reference in references {
+        match ctx.watched(reference) {
+            Some(one) => found.push(one),
+            None => absent.push(reference.as_str()),
+        }
+    }
+    if let Some(first) = absent.first() {
+        return Err(ApiError::NotFound {
+            object: Object::Monitor,
+            reference: (*first).to_owned(),
+            message: format!(
+                "no monitor or heartbeat is named `{}`",
+                absent.join("` or `")
+            ),
+        });
+    }
+    found.sort_by_key(|one| one.id);
+    found.dedup_by_key(|one| one.id);
+    Ok(found)
+}
