@@ -80,4 +80,13 @@ methods! {
     "HeartbeatService/GetPingUrl" Editor ping::url { action: Some(VIEW_PING_URLS) };
     "HeartbeatService/GetPingKey" Editor ping::key { action: Some(VIEW_PING_URLS) };
     "HeartbeatService/RotatePingKey" Editor ping::rotate_key;
+
+    "ChannelService/ListChannels" Viewer channel::list;
+    "ChannelService/GetChannel" Viewer channel::get;
+    "ChannelService/CreateChannel" Editor channel::create;
+    "ChannelService/UpdateChannel" Editor channel::update;
+    "ChannelService/DeleteChannel" Editor channel::delete;
+    "ChannelService/ListDeliveries" Viewer delivery::list;
+    "ChannelService/Test" Editor delivery::test;
+    "ChannelService/ResendDelivery" Editor delivery::resend;
 }

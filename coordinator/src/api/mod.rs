@@ -27,8 +27,10 @@ use crate::web_sessions::WebSessions;
 mod delegate;
 
 pub(crate) mod access;
+pub(crate) mod channel;
 mod config;
 mod context;
+pub(crate) mod delivery;
 mod error;
 mod event;
 mod filter;

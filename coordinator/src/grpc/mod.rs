@@ -32,7 +32,6 @@ use vigilmon_proto::limits::{AGENT_MESSAGE_MAX, REQUEST_MAX, RESPONSE_MAX};
 use vigilmon_proto::v1::admin_service_server::AdminServiceServer;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
 use vigilmon_proto::v1::audit_service_server::AuditServiceServer;
-use vigilmon_proto::v1::channel_service_server::ChannelServiceServer;
 use vigilmon_proto::v1::demo_service_server::DemoServiceServer;
 use vigilmon_proto::v1::fleet_service_server::FleetServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
@@ -45,7 +44,6 @@ mod admin;
 pub mod agent;
 mod audit;
 mod auth;
-mod channel;
 mod demo;
 mod error;
 mod filter;
@@ -159,7 +157,6 @@ pub(crate) async fn router(
                 .max_decoding_message_size(AGENT_MESSAGE_MAX)
                 .max_encoding_message_size(AGENT_MESSAGE_MAX),
         )
-        .add_service(bounded!(ChannelServiceServer, api.clone()))
         .add_service(bounded!(TokenServiceServer, api.clone()))
         .add_service(bounded!(AuditServiceServer, api.clone()))
         .add_service(bounded!(SignInServiceServer, api.clone()))

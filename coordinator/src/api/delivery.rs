@@ -1,0 +1,328 @@
+//! A channel's deliveries: the delivery log, test notifications and resending.
+
+use std::time::Duration;
+
+use vigilmon_common::incident::Subject;
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::row::{Purpose, RowSubject};
+use vigilmon_common::time::Time;
+use vigilmon_proto::convert::{duration, timestamp};
+use vigilmon_proto::v1;
+
+use super::{Editor, Object, Result, Viewer, channel, error, page};
+use crate::engine::Waiting;
+use crate::store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RefusalRecord};
+
+/// How long a caller waits for a first attempt: a little longer than a webhook's receiver may take,
+/// or a mail relay for one of its answers.
+const FIRST_WITHIN: Duration = Duration::from_secs(32);
+/// How often it is looked for.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// How many of a channel's newest deliveries are looked through for a new one.
+const NEW_LOOK: usize = 50;
+/// How many of a channel's newest deliveries are looked through for one to send again.
+const OLD_LOOK: usize = 10_000;
+/// How many of them are read at once.
+const OLD_STEP: usize = 500;
+
+/// What became of a first attempt, in the words of the answers.
+struct First {
+    delivered: bool,
+    detail: String,
+}
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListDeliveriesRequest,
+) -> Result<v1::ListDeliveriesResponse> {
+    let size = page::size(request.page_size)?;
+    let place = page::token(&request.page_token, read_place)?;
+    let channel = &channel::find(ctx, &request.r#ref)?;
+    let waiting = match place {
+        None => ctx.pending_deliveries(channel).await?,
+        Some(_) => Vec::new(),
+    };
+    let before = place.unwrap_or(DeliveryPlace::END);
+    let found = ctx.deliveries(channel, before, size + 1).await?;
+    let (deliveries, next_page_token) =
+        page::fill_with_token(size, &found, tried_to_wire, write_place);
+    Ok(v1::ListDeliveriesResponse {
+        deliveries,
+        next_page_token,
+        waiting: waiting.iter().filter_map(|one| listed(ctx, one)).collect(),
+    })
+}
+
+/// A reminder has no message yet to name its monitor, and stays in the outbox until it is due
+/// even after its incident has ended.
+fn listed(ctx: &Viewer, waiting: &Waiting) -> Option<v1::Delivery> {
+    let (row, mut delivery) = (&waiting.row, waiting_to_wire(waiting));
+    if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (row.purpose, &row.subject)
+        && row.is_waiting()
+    {
+        let incident = ctx.incident(*id).ok().filter(|it| it.is_open())?;
+        if let Subject::Monitor(monitor) = &incident.subject {
+            delivery.subject = format!("{}: {}", delivery.subject, monitor.name);
+        }
+    }
+    Some(delivery)
+}
+
+pub(crate) async fn test(
+    ctx: &Editor,
+    request: v1::TestChannelRequest,
+) -> Result<v1::TestChannelResponse> {
+    let channel = channel::find(ctx, &request.r#ref)?;
+    let key = ctx.test_channel(&channel.id.to_string()).await?;
+    let first = first_attempt(ctx, &channel, |one| one.key == key).await?;
+    Ok(v1::TestChannelResponse {
+        delivered: first.delivered,
+        detail: first.detail,
+        key,
+    })
+}
+
+pub(crate) async fn resend(
+    ctx: &Editor,
+    request: v1::ResendDeliveryRequest,
+) -> Result<v1::ResendDeliveryResponse> {
+    if request.delivery.is_empty() {
+        return Err(error::absent("delivery"));
+    }
+    let channel = &channel::find(ctx, &request.r#ref)?;
+    refuse_waiting(ctx, channel, &request.delivery).await?;
+    let record = settled(ctx, channel, &request.delivery).await?;
+    refuse_stale_alert(ctx, &channel.kind, &record)?;
+    let key = record.key.clone();
+    refuse_waiting(ctx, channel, &key).await?;
+    let row = ctx.resend_delivery(&channel.id.to_string(), record).await?;
+    let first = first_attempt(ctx, channel, |one| one.row == row).await?;
+    Ok(v1::ResendDeliveryResponse {
+        delivered: first.delivered,
+        detail: first.detail,
+        key,
+        id: row.to_string(),
+    })
+}
+
+/// Waits for the first attempt at a message, as long as a caller may be kept waiting.
+async fn first_attempt(
+    ctx: &Viewer,
+    channel: &Channel,
+    is_it: impl Fn(&DeliveryRecord) -> bool,
+) -> Result<First> {
+    let attempt = async {
+        let mut tick = tokio::time::interval(LOOK_EVERY);
+        loop {
+            tick.tick().await;
+            if let Some(attempt) = newest(ctx, channel, &is_it).await? {
+                return Result::<_>::Ok(attempt);
+            }
+        }
+    };
+    let attempt = match tokio::time::timeout(FIRST_WITHIN, attempt).await {
+        Ok(attempt) => Some(attempt?),
+        // It may have been told while a look took its time.
+        Err(_) => newest(ctx, channel, &is_it).await?,
+    };
+    Ok(match attempt {
+        Some(attempt) => First {
+            delivered: attempt.result == DeliveryResult::Sent,
+            detail: attempt.detail,
+        },
+        None => First {
+            delivered: false,
+            detail: "no response yet".to_owned(),
+        },
+    })
+}
+
+/// The one among a channel's newest deliveries that is so.
+async fn newest(
+    ctx: &Viewer,
+    channel: &Channel,
+    is_it: impl Fn(&DeliveryRecord) -> bool,
+) -> Result<Option<DeliveryRecord>> {
+    let tried = ctx
+        .deliveries(channel, DeliveryPlace::END, NEW_LOOK)
+        .await?;
+    Ok(tried.into_iter().find(is_it))
+}
+
+/// A pager would open a new alert, and nothing would ever resolve it.
+fn refuse_stale_alert(ctx: &Viewer, kind: &ChannelKind, record: &DeliveryRecord) -> Result<()> {
+    let body = record
+        .message
+        .as_ref()
+        .and_then(|it| Body::from_json(&it.body).ok());
+    let is_open = |id| ctx.incident(id).is_ok_and(|it| it.is_open());
+    if body.is_some_and(|body| kind.opens_alert(&body)) && !record.incident.is_some_and(is_open) {
+        return Err(error::rejected(
+            "the incident is resolved, so resending would open an alert that is never \
+                 closed",
+            "run `vigilmon channel test` to open and resolve a test alert",
+        ));
+    }
+    Ok(())
+}
+
+/// A message that is still being tried needs no second sending.
+async fn refuse_waiting(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result<()> {
+    let waiting = ctx.pending_deliveries(channel).await?;
+    let is_it = |w: &&Waiting| w.row.key == wanted || w.row.id.to_string() == wanted;
+    let Some(found) = waiting.iter().find(is_it) else {
+        return Ok(());
+    };
+    let next = match found.in_flight {
+        true => "an attempt is in progress".to_owned(),
+        false => format!("the next attempt is at {}", found.row.next_at.to_rfc3339()),
+    };
+    Err(error::rejected(
+        format!("delivery `{wanted}` is still pending: {next}"),
+        "it is retried automatically for 24 hours",
+    ))
+}
+
+/// The newest settled delivery of this id or key.
+async fn settled(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result<DeliveryRecord> {
+    let id = wanted.parse::<u64>().ok();
+    let mut before = DeliveryPlace::END;
+    for _ in 0..OLD_LOOK / OLD_STEP {
+        let tried = ctx.deliveries(channel, before, OLD_STEP).await?;
+        let Some(last) = tried.last() else {
+            break;
+        };
+        before = last.place();
+        let is_it = |one: &DeliveryRecord| Some(one.row) == id || one.key == wanted;
+        let settled = |one: &DeliveryRecord| one.result != DeliveryResult::Failed;
+        if let Some(found) = tried.into_iter().find(|one| is_it(one) && settled(one)) {
+            return Ok(found);
+        }
+    }
+    Err(error::not_found(Object::Delivery, wanted))
+}
+
+fn tried_to_wire(record: &DeliveryRecord) -> v1::Delivery {
+    let result = match record.result {
+        DeliveryResult::Sent => v1::DeliveryResult::Sent,
+        DeliveryResult::Failed => v1::DeliveryResult::Failed,
+        DeliveryResult::Dead => v1::DeliveryResult::Dead,
+        DeliveryResult::Suppressed => v1::DeliveryResult::Suppressed,
+        DeliveryResult::Superseded => v1::DeliveryResult::Superseded,
+    };
+    v1::Delivery {
+        id: record.row.to_string(),
+        key: record.key.clone(),
+        event: record.event.clone(),
+        subject: record.subject.clone(),
+        incident: record.incident.map(|id| id.to_string()).unwrap_or_default(),
+        attempt: record.attempt,
+        result: result.into(),
+        detail: record.detail.clone(),
+        time: Some(timestamp(record.at)),
+        took: Some(duration(record.took)),
+        next_attempt_time: None,
+        can_resend: record.message.is_some(),
+        receiver: record.receiver.clone().unwrap_or_default(),
+        refusals: refusals_to_wire(record),
+    }
+}
+
+fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
+    let row = &waiting.row;
+    let result = match waiting.in_flight {
+        true => v1::DeliveryResult::Sending,
+        false => v1::DeliveryResult::Waiting,
+    };
+    v1::Delivery {
+        id: row.id.to_string(),
+        key: row.key.clone(),
+        event: row.event.clone(),
+        subject: waiting.subject.clone(),
+        incident: match &row.subject {
+            RowSubject::Incident(id) => id.to_string(),
+            RowSubject::Warning(_) | RowSubject::Test(_) => String::new(),
+        },
+        attempt: row.attempts,
+        result: result.into(),
+        detail: row.last_error.clone(),
+        time: Some(timestamp(row.created_at)),
+        took: None,
+        next_attempt_time: Some(timestamp(row.next_at)),
+        can_resend: false,
+        receiver: row.recipients.only.clone().unwrap_or_default(),
+        // What the last attempt met stands with that.
+        refusals: Vec::new(),
+    }
+}
+
+fn refusals_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
+    // A test is tried once; what was given up is not tried again.
+    let is_last = record.is_test() || record.result == DeliveryResult::Dead;
+    let to_wire = |refusal: &RefusalRecord| v1::DeliveryRefusal {
+        receiver: refusal.receiver.clone(),
+        detail: refusal.detail.clone(),
+        r#final: refusal.is_final || is_last,
+    };
+    record.refusals.iter().map(to_wire).collect()
+}
+
+fn write_place(record: &DeliveryRecord) -> String {
+    let place = record.place();
+    format!("d:{}:{}:{}", place.at.as_millis(), place.row, place.attempt)
+}
+
+fn read_place(token: &str) -> Option<DeliveryPlace> {
+    let mut parts = token.strip_prefix("d:")?.split(':');
+    let place = DeliveryPlace {
+        at: Time::from_millis(parts.next()?.parse().ok()?),
+        row: parts.next()?.parse().ok()?,
+        attempt: parts.next()?.parse().ok()?,
+    };
+    parts.next().is_none().then_some(place)
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_common::id::ChannelId;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_put_off_only_where_another_attempt_follows() {
+        let is_final = |event: &str, result| {
+            let refusal = RefusalRecord {
+                receiver: "full@example.com".to_owned(),
+                detail: "452 4.2.2 Mailbox full".to_owned(),
+                is_final: false,
+            };
+            let record = DeliveryRecord {
+                row: 1,
+                key: "msg_1".to_owned(),
+                channel: ChannelId::from_bytes([1; 16]),
+                incident: None,
+                event: event.to_owned(),
+                attempt: 1,
+                at: Time::EPOCH,
+                took: Duration::ZERO,
+                result,
+                detail: String::new(),
+                subject: String::new(),
+                message: None,
+                receiver: None,
+                refusals: vec![refusal],
+            };
+            tried_to_wire(&record).refusals[0].r#final
+        };
+        for event in ["incident.opened", "monitor.degraded"] {
+            assert!(!is_final(event, DeliveryResult::Sent));
+            assert!(!is_final(event, DeliveryResult::Failed));
+            assert!(is_final(event, DeliveryResult::Dead));
+        }
+        assert!(
+            is_final("test", DeliveryResult::Sent),
+            "a test is tried once"
+        );
+    }
+}
