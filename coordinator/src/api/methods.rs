@@ -89,4 +89,22 @@ methods! {
     "ChannelService/ListDeliveries" Viewer delivery::list;
     "ChannelService/Test" Editor delivery::test;
     "ChannelService/ResendDelivery" Editor delivery::resend;
+
+    "FleetService/ListAgents" Viewer fleet::list_agents;
+    "FleetService/GetAgent" Viewer fleet::get_agent;
+    "FleetService/ListRegions" Viewer fleet::list_regions;
+    "FleetService/ListCoordinators" Viewer fleet::list_coordinators;
+    "FleetService/RevokeAgent" Admin fleet::revoke_agent;
+    "FleetService/CreateRegion" Admin fleet::create_region;
+    "FleetService/UpdateRegion" Admin fleet::update_region;
+    "FleetService/DeleteRegion" Admin fleet::delete_region;
+    "FleetService/ListAgentTokens" Admin fleet::list_agent_tokens;
+    "FleetService/CreateAgentToken" Admin fleet::create_agent_token;
+    "FleetService/RevokeAgentToken" Admin fleet::revoke_agent_token;
+
+    "TokenService/ListTokens" Admin token::list;
+    "TokenService/CreateToken" Admin token::create;
+    "TokenService/RevokeToken" Admin token::revoke;
+
+    "AuditService/ListAuditEntries" Admin audit::list;
 }

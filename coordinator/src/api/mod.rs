@@ -27,6 +27,7 @@ use crate::web_sessions::WebSessions;
 mod delegate;
 
 pub(crate) mod access;
+mod audit;
 pub(crate) mod channel;
 mod config;
 mod context;
@@ -34,6 +35,7 @@ pub(crate) mod delivery;
 mod error;
 mod event;
 mod filter;
+mod fleet;
 pub(crate) mod heartbeat;
 pub(crate) mod incident;
 mod method;
@@ -46,6 +48,7 @@ pub(crate) mod route;
 pub(crate) mod silence;
 pub(crate) mod status_page;
 mod surroundings;
+mod token;
 mod uptime;
 mod warnings;
 

@@ -31,28 +31,22 @@ use tower::{Layer, ServiceExt};
 use vigilmon_proto::limits::{AGENT_MESSAGE_MAX, REQUEST_MAX, RESPONSE_MAX};
 use vigilmon_proto::v1::admin_service_server::AdminServiceServer;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
-use vigilmon_proto::v1::audit_service_server::AuditServiceServer;
 use vigilmon_proto::v1::demo_service_server::DemoServiceServer;
-use vigilmon_proto::v1::fleet_service_server::FleetServiceServer;
 use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
-use vigilmon_proto::v1::token_service_server::TokenServiceServer;
 
 use crate::api::{Gateway, Method};
 use crate::listener::Usage;
 
 mod admin;
 pub mod agent;
-mod audit;
 mod auth;
 mod demo;
 mod error;
 mod filter;
-mod fleet;
 mod methods;
 mod page;
 mod sign_in;
 mod status;
-mod token;
 mod unheard;
 
 /// How often a connection without traffic is tested.
@@ -157,11 +151,8 @@ pub(crate) async fn router(
                 .max_decoding_message_size(AGENT_MESSAGE_MAX)
                 .max_encoding_message_size(AGENT_MESSAGE_MAX),
         )
-        .add_service(bounded!(TokenServiceServer, api.clone()))
-        .add_service(bounded!(AuditServiceServer, api.clone()))
         .add_service(bounded!(SignInServiceServer, api.clone()))
-        .add_service(bounded!(AdminServiceServer, api.clone()))
-        .add_service(bounded!(FleetServiceServer, api));
+        .add_service(bounded!(AdminServiceServer, api.clone()));
     if let Some(demo) = demo {
         routes = routes.add_service(demo);
     }

@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use tonic::Status;
 use url::Url;
 use vigilmon_common::join_token::{self, JoinToken, Reachability};
 use vigilmon_common::name::{Name, Region};
@@ -13,7 +12,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::reject_token;
 use vigilmon_proto::v1;
 
-use crate::grpc::{Api, Enrollment, error, token};
+use crate::api::{Admin, ApiError, Enrollment, Result, error, token};
 
 /// A valid request for an agent token.
 pub(super) struct TokenRequest {
@@ -33,9 +32,9 @@ struct Join {
 
 impl TokenRequest {
     pub(super) async fn validate(
-        api: &Api,
+        ctx: &Admin,
         request: &v1::CreateAgentTokenRequest,
-    ) -> Result<Self, Status> {
+    ) -> Result<Self> {
         let mut problems = Problems::none();
         let region = Region::parse(&request.region)
             .map_err(|e| problems.add("region", "is not a valid region name", e.to_string()));
@@ -47,7 +46,7 @@ impl TokenRequest {
         let label = token::label(&request.label, &mut problems);
         let ttl = token::ttl(request.ttl.as_ref(), &mut problems);
         let join = if request.join {
-            Join::prepare(api, request, &mut problems).await?
+            Join::prepare(ctx, request, &mut problems).await?
         } else {
             if !request.addresses.is_empty() {
                 problems.add("addresses", "applies only to join tokens", "set `join`");
@@ -55,7 +54,7 @@ impl TokenRequest {
             None
         };
         let (Ok(region), Ok(agent_name), true) = (region, agent_name, problems.is_empty()) else {
-            return Err(error::invalid(&problems));
+            return Err(problems.into());
         };
         let valid = Self {
             region,
@@ -70,7 +69,7 @@ impl TokenRequest {
     }
 
     /// The join token for `secret`, if one was requested.
-    pub(super) fn join_token(&self, secret: &str) -> Result<Option<v1::JoinToken>, Status> {
+    pub(super) fn join_token(&self, secret: &str) -> Result<Option<v1::JoinToken>> {
         let Some(join) = &self.join else {
             return Ok(None);
         };
@@ -94,11 +93,11 @@ impl TokenRequest {
 impl Join {
     /// Returns `None` after adding invalid addresses to `problems`.
     async fn prepare(
-        api: &Api,
+        ctx: &Admin,
         request: &v1::CreateAgentTokenRequest,
         problems: &mut Problems,
-    ) -> Result<Option<Self>, Status> {
-        let enrollment = api.surroundings.enrollment.as_ref();
+    ) -> Result<Option<Self>> {
+        let enrollment = ctx.surroundings().enrollment.as_ref();
         let Enrollment { listen, ca } = enrollment
             .ok_or_else(|| cannot_create("ca.pem does not contain the certificate for ca.key"))?;
         let given =
@@ -109,11 +108,11 @@ impl Join {
                     return Ok(None);
                 }
             };
-        let mut coordinators = api.surroundings.coordinators().await?;
+        let mut coordinators = ctx.coordinators().await?;
         // One that is down is still included, because it may only be restarting.
         coordinators.sort_by_key(|one| one.is_gone());
         let advertised = coordinators.into_iter();
-        let public_url = Url::parse(&api.public_url).ok();
+        let public_url = Url::parse(ctx.public_url()).ok();
         let public_host = public_url.as_ref().and_then(Url::host_str);
         let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
         let reachability = Reachability {
@@ -140,8 +139,8 @@ impl Join {
     }
 }
 
-fn cannot_create(cause: impl std::fmt::Display) -> Status {
-    Status::failed_precondition(format!(
-        "cannot create a join token: {cause}; create a plain agent token instead"
-    ))
+fn cannot_create(cause: impl std::fmt::Display) -> ApiError {
+    let message =
+        format!("cannot create a join token: {cause}; create a plain agent token instead");
+    error::rejected(message, "")
 }

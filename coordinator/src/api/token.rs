@@ -1,0 +1,101 @@
+//! Tokens of the public API.
+
+use std::time::Duration;
+
+use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::reject_token;
+use vigilmon_proto::convert::{span, timestamp};
+use vigilmon_proto::v1;
+
+use super::{Admin, Result};
+use crate::engine::NewApiToken;
+use crate::store::{ApiTokenRecord, Role};
+
+/// Longest label of a token, in characters.
+const LABEL_MAX: usize = 100;
+/// Longest life of a token that has an end.
+const TTL_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
+/// Shortest life of a token.
+const TTL_MIN: Duration = Duration::from_secs(1);
+
+pub(crate) async fn create(
+    ctx: &Admin,
+    request: v1::CreateTokenRequest,
+) -> Result<v1::CreateTokenResponse> {
+    let mut problems = Problems::none();
+    let token = NewApiToken {
+        role: role(request.role(), &mut problems),
+        label: label(&request.label, &mut problems),
+        ttl: ttl(request.ttl.as_ref(), &mut problems),
+    };
+    let token = problems.or(token)?;
+    let (record, secret) = ctx.create_api_token(token).await?;
+    Ok(v1::CreateTokenResponse {
+        token: Some(to_wire(&record)),
+        secret,
+    })
+}
+
+pub(crate) async fn list(ctx: &Admin, _: v1::ListTokensRequest) -> Result<v1::ListTokensResponse> {
+    let tokens = ctx.resources().api_tokens();
+    let tokens = tokens.iter().map(to_wire).collect();
+    Ok(v1::ListTokensResponse { tokens })
+}
+
+pub(crate) async fn revoke(ctx: &Admin, request: v1::RevokeTokenRequest) -> Result<v1::Token> {
+    Ok(to_wire(&ctx.revoke_api_token(&request.r#ref).await?))
+}
+
+/// A label as tokens of both kinds may have it.
+pub(super) fn label(text: &str, problems: &mut Problems) -> String {
+    let label = text.trim();
+    let is_invalid = label.chars().count() > LABEL_MAX || label.chars().any(char::is_control);
+    if !reject_token("label", label, problems) && is_invalid {
+        let remedy = format!("use at most {LABEL_MAX} characters on one line");
+        problems.add("label", "is not a valid label", remedy);
+    }
+    label.to_owned()
+}
+
+/// Validates the optional lifetime of an API or agent token.
+pub(super) fn ttl(
+    wire: Option<&prost_types::Duration>,
+    problems: &mut Problems,
+) -> Option<Duration> {
+    let ttl = span(wire?).filter(|ttl| (TTL_MIN..=TTL_MAX).contains(ttl));
+    if ttl.is_none() {
+        problems.add("ttl", "is out of range", "use 1s to 10 years, or omit it");
+    }
+    ttl
+}
+
+fn role(wire: v1::Role, problems: &mut Problems) -> Role {
+    match wire {
+        v1::Role::Admin => Role::Admin,
+        v1::Role::Editor => Role::Editor,
+        v1::Role::Viewer => Role::Viewer,
+        v1::Role::Unspecified => {
+            problems.add("role", "must be set", "use admin, editor or viewer");
+            Role::Viewer
+        }
+    }
+}
+
+fn to_wire(token: &ApiTokenRecord) -> v1::Token {
+    let role = match token.role {
+        Role::Admin => v1::Role::Admin,
+        Role::Editor => v1::Role::Editor,
+        Role::Viewer => v1::Role::Viewer,
+        // None is made in this version.
+        Role::Ingest => v1::Role::Unspecified,
+    };
+    v1::Token {
+        id: token.id.to_string(),
+        project: token.project.clone(),
+        role: role.into(),
+        label: token.label.clone(),
+        create_time: Some(timestamp(token.created_at)),
+        expire_time: token.expires_at.map(timestamp),
+        revoke_time: token.revoked_at.map(timestamp),
+    }
+}
