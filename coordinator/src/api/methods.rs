@@ -107,4 +107,12 @@ methods! {
     "TokenService/RevokeToken" Admin token::revoke;
 
     "AuditService/ListAuditEntries" Admin audit::list;
+
+    "SignInService/CreateSignInLink" Admin sign_in::create_link;
+
+    "AdminService/Backup" Operator backup::create;
+    "AdminService/Diagnose" Operator diagnose::run;
+
+    "DemoService/Break" Editor demo::break_site;
+    "DemoService/Mend" Editor demo::fix_site;
 }

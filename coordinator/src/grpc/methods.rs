@@ -49,7 +49,7 @@ fn response(reply: Reply) -> Response<BoxStream<'static, Result<Bytes, Status>>>
 }
 
 /// Leaves messages encoded.
-struct BytesCodec;
+pub(super) struct BytesCodec;
 
 impl Codec for BytesCodec {
     type Encode = Bytes;

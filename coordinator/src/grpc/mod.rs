@@ -1,16 +1,10 @@
-//! The gRPC service: agents and the public API on one port.
+//! The gRPC server: agents and the public API on one port.
 //!
-//! Services translate and hand over: requests become commands of [`crate::engine::Handle`],
-//! refusals become statuses with details (`error`). Who calls is settled before any service is
-//! reached (`auth`); only health needs no token, and agents bring tokens of their own.
+//! The public API is the method table of the API layer (`methods`). Every call requires an API token,
+//! except health checks and the agents' service, which checks agent tokens itself.
 //!
-//! # What this module does not do
-//! It decides nothing and keeps nothing. It opens no socket and knows no certificate: streams come
-//! accepted and decrypted.
-#![allow(
-    dead_code,
-    reason = "handlers move to the API layer one resource at a time"
-)]
+//! This module opens no socket and handles no certificate: its streams are already accepted and
+//! decrypted.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -27,28 +21,19 @@ use tokio_stream::Stream;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
-use tower::{Layer, ServiceExt};
-use vigilmon_proto::limits::{AGENT_MESSAGE_MAX, REQUEST_MAX, RESPONSE_MAX};
-use vigilmon_proto::v1::admin_service_server::AdminServiceServer;
+use tower::ServiceExt;
+use vigilmon_proto::limits::AGENT_MESSAGE_MAX;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
-use vigilmon_proto::v1::demo_service_server::DemoServiceServer;
-use vigilmon_proto::v1::sign_in_service_server::SignInServiceServer;
 
 use crate::api::{Gateway, Method};
 use crate::listener::Usage;
 
-mod admin;
 pub mod agent;
-mod auth;
-mod demo;
 mod error;
-mod filter;
 mod methods;
-mod page;
-mod sign_in;
-mod status;
-mod unheard;
 
+/// The services that do not require an API token.
+const OPEN: [&str; 2] = ["/grpc.health.v1.Health/", "/vigilmon.v1.AgentService/"];
 /// How often a connection without traffic is tested.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
 /// How long the answer to such a test may take.
@@ -61,15 +46,6 @@ const STREAMS_MAX: u32 = 256;
 const HEADERS_MAX: u32 = 80 * 1024;
 
 pub use crate::api::{Api, Coordinators, Enrollment, Surroundings};
-
-/// A service of the public API within its bounds.
-macro_rules! bounded {
-    ($server:ident, $service:expr) => {
-        $server::new($service)
-            .max_decoding_message_size(REQUEST_MAX)
-            .max_encoding_message_size(RESPONSE_MAX)
-    };
-}
 
 /// Serves agents and the public API until `stop`, then lets calls under way end.
 ///
@@ -139,43 +115,37 @@ pub(crate) async fn router(
     health
         .set_service_status("", tonic_health::ServingStatus::Serving)
         .await;
-    let demo = api.demo.clone().map(|site| {
-        let engine = api.engine.clone();
-        bounded!(DemoServiceServer, demo::Demo { site, engine })
-    });
-    let gateway = Gateway::new(api.clone());
-    let auth = auth::AuthLayer::new(api.engine.clone());
-    let mut routes = Routes::new(health_service)
-        .add_service(
-            AgentServiceServer::new(agents)
-                .max_decoding_message_size(AGENT_MESSAGE_MAX)
-                .max_encoding_message_size(AGENT_MESSAGE_MAX),
-        )
-        .add_service(bounded!(SignInServiceServer, api.clone()))
-        .add_service(bounded!(AdminServiceServer, api.clone()));
-    if let Some(demo) = demo {
-        routes = routes.add_service(demo);
-    }
+    let agents = AgentServiceServer::new(agents)
+        .max_decoding_message_size(AGENT_MESSAGE_MAX)
+        .max_encoding_message_size(AGENT_MESSAGE_MAX);
+    let mut others = Routes::new(health_service).add_service(agents);
     if reflection {
-        routes = routes
+        others = others
             .add_service(descriptors().build_v1()?)
             .add_service(descriptors().build_v1alpha()?);
     }
-    let generated = auth.layer(routes.prepare());
-    let dispatch = move |request: Request| {
-        let (gateway, generated) = (gateway.clone(), generated.clone());
-        async move {
-            let name = request.uri().path().strip_prefix("/vigilmon.v1.");
-            let Some(method) = name.and_then(Method::find) else {
-                return generated.oneshot(request).await;
-            };
-            Ok(match gateway.authenticate(request.headers()) {
-                Ok(viewer) => methods::serve(method, viewer, request).await,
-                Err(error) => tonic::Status::from(error).into_http(),
-            })
+    let (gateway, others) = (Gateway::new(api), others.prepare());
+    let service = move |request| dispatch(gateway.clone(), others.clone(), request);
+    Ok(Router::new().fallback_service(tower::service_fn(service)))
+}
+
+/// `others` are the services outside the method table. They also reject unknown methods.
+async fn dispatch(
+    gateway: Gateway,
+    others: Routes,
+    request: Request,
+) -> Result<http::Response<tonic::body::Body>, Infallible> {
+    let path = request.uri().path();
+    if !OPEN.iter().any(|open| path.starts_with(open)) {
+        let viewer = match gateway.authenticate(request.headers()) {
+            Ok(viewer) => viewer,
+            Err(error) => return Ok(tonic::Status::from(error).into_http()),
+        };
+        if let Some(method) = path.strip_prefix("/vigilmon.v1.").and_then(Method::find) {
+            return Ok(methods::serve(method, viewer, request).await);
         }
-    };
-    Ok(Router::new().fallback_service(tower::service_fn(dispatch)))
+    }
+    others.oneshot(request).await
 }
 
 fn descriptors() -> tonic_reflection::server::Builder<'static> {
@@ -184,11 +154,6 @@ fn descriptors() -> tonic_reflection::server::Builder<'static> {
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         // The details of errors: no service names them, so that clients would not find them.
         .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
-}
-
-/// The version that an etag names; one that was never given out is no object's.
-fn etag(text: &str) -> Option<u64> {
-    (!text.is_empty()).then(|| text.parse().unwrap_or(0))
 }
 
 #[cfg(test)]

@@ -1,5 +1,9 @@
-//! Who may call.
+//! Authentication and authorization.
 
+use std::collections::BTreeMap;
+
+use prost::Message;
+use prost_types::FileDescriptorSet;
 use tonic::Code;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
@@ -7,6 +11,8 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
 use super::scene::Scene;
 use crate::engine::{Actor, CommandError, NewApiToken};
+use crate::grpc::methods::BytesCodec;
+use crate::store::Role;
 
 #[tokio::test]
 async fn no_token_is_called_like_what_acts_without_one() {
@@ -102,5 +108,127 @@ async fn reflection_is_served_to_those_with_a_token() {
         .map(|service| service.name.as_str())
         .collect();
     assert!(names.contains(&"vigilmon.v1.MonitorService"), "{names:?}");
+    scene.stop().await;
+}
+
+// The least privileged role for every RPC. It is written out here so that a
+// change to the method table cannot pass unnoticed.
+const EDITOR_RPCS: &str = "
+    ChannelService/CreateChannel ChannelService/UpdateChannel ChannelService/DeleteChannel
+    ChannelService/Test ChannelService/ResendDelivery
+    ConfigService/Plan ConfigService/Apply ConfigService/ReassignRegion
+    DemoService/Break DemoService/Mend
+    HeartbeatService/CreateHeartbeat HeartbeatService/UpdateHeartbeat HeartbeatService/DeleteHeartbeat
+    HeartbeatService/Pause HeartbeatService/Resume HeartbeatService/RotateToken
+    HeartbeatService/GetPingUrl HeartbeatService/GetPingKey HeartbeatService/RotatePingKey
+    IncidentService/Acknowledge IncidentService/Resolve IncidentService/Comment
+    MonitorService/CreateMonitor MonitorService/UpdateMonitor MonitorService/DeleteMonitor
+    MonitorService/Pause MonitorService/Resume MonitorService/Check
+    RouteService/CreateRoute RouteService/UpdateRoute RouteService/DeleteRoute
+    SilenceService/CreateSilence SilenceService/DeleteSilence
+    StatusPageService/CreateStatusPage StatusPageService/UpdateStatusPage StatusPageService/DeleteStatusPage
+    StatusPageService/CreatePost StatusPageService/DeletePost";
+const ADMIN_RPCS: &str = "
+    AdminService/Backup AdminService/Diagnose AuditService/ListAuditEntries
+    FleetService/CreateRegion FleetService/UpdateRegion FleetService/DeleteRegion FleetService/RevokeAgent
+    FleetService/CreateAgentToken FleetService/ListAgentTokens FleetService/RevokeAgentToken
+    SignInService/CreateSignInLink
+    TokenService/CreateToken TokenService/ListTokens TokenService/RevokeToken";
+const VIEWER_RPCS: &str = "
+    ChannelService/ListChannels ChannelService/GetChannel ChannelService/ListDeliveries
+    ConfigService/Export ConfigService/PreviewRemoval EventService/Watch
+    FleetService/ListAgents FleetService/GetAgent FleetService/ListRegions FleetService/ListCoordinators
+    HeartbeatService/ListHeartbeats HeartbeatService/GetHeartbeat
+    HeartbeatService/ListPings HeartbeatService/GetPingBody
+    IncidentService/ListIncidents IncidentService/GetIncident IncidentService/Explain
+    MonitorService/ListMonitors MonitorService/GetMonitor MonitorService/GetState
+    ResultService/ListResults ResultService/GetUptime ResultService/GetResponseTimes
+    RouteService/ListRoutes RouteService/GetRoute RouteService/Explain SilenceService/ListSilences
+    StatusPageService/ListStatusPages StatusPageService/GetStatusPage";
+
+/// Every RPC of the public API, with the number of its request's `project` field.
+fn public_rpcs() -> BTreeMap<String, Option<u32>> {
+    let set = FileDescriptorSet::decode(vigilmon_proto::FILE_DESCRIPTOR_SET).unwrap();
+    let project_field = |input: &str| {
+        let mut messages = set.file.iter().flat_map(|file| &file.message_type);
+        let message = messages.find(|one| input.rsplit('.').next() == Some(one.name()));
+        let field = message
+            .unwrap()
+            .field
+            .iter()
+            .find(|one| one.name() == "project");
+        field.map(|field| field.number().unsigned_abs())
+    };
+    let mut rpcs = BTreeMap::new();
+    for service in set.file.iter().flat_map(|file| &file.service) {
+        for rpc in service
+            .method
+            .iter()
+            .filter(|_| service.name() != "AgentService")
+        {
+            let name = format!("{}/{}", service.name(), rpc.name());
+            rpcs.insert(name, project_field(rpc.input_type()));
+        }
+    }
+    rpcs
+}
+
+async fn call(scene: &Scene, token: &str, rpc: &str, request: Vec<u8>) -> Code {
+    let mut client = tonic::client::Grpc::new(scene.with_token(token));
+    client.ready().await.unwrap();
+    let path = format!("/vigilmon.v1.{rpc}").parse().unwrap();
+    let request = tonic::Request::new(request.into());
+    let response = client.server_streaming(request, path, BytesCodec).await;
+    response.map_or_else(|status| status.code(), |_| Code::Ok)
+}
+
+#[tokio::test]
+async fn every_rpc_accepts_exactly_its_roles_and_only_the_callers_project() {
+    let scene = Scene::start().await;
+    let levels = [
+        (Role::Viewer, VIEWER_RPCS),
+        (Role::Editor, EDITOR_RPCS),
+        (Role::Admin, ADMIN_RPCS),
+    ];
+    let rpcs = public_rpcs();
+    let mut listed: Vec<&str> = levels
+        .iter()
+        .flat_map(|(_, rpcs)| rpcs.split_whitespace())
+        .collect();
+    listed.sort_unstable();
+    assert_eq!(rpcs.keys().collect::<Vec<_>>(), listed);
+
+    let mut allowed = Vec::new();
+    for (role, own) in levels {
+        allowed.extend(own.split_whitespace());
+        let token = NewApiToken {
+            role,
+            ..NewApiToken::admin(role.as_str())
+        };
+        let created = scene.engine.create_api_token(Actor::coordinator(), token);
+        let (_, token) = created.await.unwrap();
+        for (rpc, project_field) in &rpcs {
+            let code = call(&scene, &token, rpc, Vec::new()).await;
+            let expected: &[Code] = match allowed.contains(&rpc.as_str()) {
+                false => &[Code::PermissionDenied],
+                true if rpc.starts_with("DemoService/") => &[Code::Unimplemented],
+                true => &[Code::Ok, Code::InvalidArgument, Code::NotFound],
+            };
+            assert!(expected.contains(&code), "{role:?} {rpc}: {code:?}");
+
+            if let Some(number) = project_field {
+                let mut request = Vec::new();
+                prost::encoding::string::encode(*number, &"other".to_owned(), &mut request);
+                let code = call(&scene, &token, rpc, request).await;
+                assert_eq!(code, Code::PermissionDenied, "{role:?} {rpc}");
+            }
+        }
+    }
+    for rpc in rpcs.keys() {
+        let code = call(&scene, "vtk_unknown", rpc, Vec::new()).await;
+        assert_eq!(code, Code::Unauthenticated, "{rpc}");
+    }
+    let unknown = call(&scene, &scene.token, "MonitorService/Unknown", Vec::new()).await;
+    assert_eq!(unknown, Code::Unimplemented);
     scene.stop().await;
 }

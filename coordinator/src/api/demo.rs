@@ -1,0 +1,46 @@
+//! Breaks and fixes the demo site.
+
+use vigilmon_common::name::Region;
+use vigilmon_proto::v1;
+
+use super::{ApiError, Editor, Object, Result, error};
+use crate::demo::DemoSite;
+
+pub(crate) async fn break_site(
+    ctx: &Editor,
+    request: v1::BreakDemoRequest,
+) -> Result<v1::DemoSite> {
+    let site = site(ctx)?;
+    site.break_for(region(ctx, &request.region)?);
+    Ok(to_wire(site))
+}
+
+pub(crate) async fn fix_site(ctx: &Editor, request: v1::MendDemoRequest) -> Result<v1::DemoSite> {
+    let site = site(ctx)?;
+    site.mend_for(region(ctx, &request.region)?.as_ref());
+    Ok(to_wire(site))
+}
+
+fn site(ctx: &Editor) -> Result<&DemoSite> {
+    let message = "the demo is not running; start the coordinator with `vigilmon up --demo`";
+    ctx.demo_site().ok_or(ApiError::Unimplemented(message))
+}
+
+fn region(ctx: &Editor, text: &str) -> Result<Option<Region>> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let region = Region::parse(text).ok();
+    let known = region.filter(|region| ctx.resources().regions().contains_key(region));
+    known
+        .map(Some)
+        .ok_or_else(|| error::not_found(Object::Region, text))
+}
+
+fn to_wire(site: &DemoSite) -> v1::DemoSite {
+    let broken = site.broken();
+    v1::DemoSite {
+        broken_everywhere: broken.everywhere,
+        broken_regions: broken.regions.iter().map(ToString::to_string).collect(),
+    }
+}

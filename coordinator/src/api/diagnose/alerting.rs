@@ -1,0 +1,156 @@
+//! Findings about channels, routes, silences and status pages.
+
+use std::collections::BTreeMap;
+
+use url::{Host, Url};
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::{Row, RowState};
+use vigilmon_common::plural::counted;
+use vigilmon_common::shell::shell_word;
+use vigilmon_common::silence;
+use vigilmon_common::time::Time;
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{FINDINGS_MAX, finding, or_ok};
+use crate::engine::{Configuration, Directory};
+
+/// The most unrouted monitors that get their own finding. The rest are counted.
+const UNHEARD_MAX: usize = 10;
+
+pub(super) fn channels(directory: &Directory, outbox: &BTreeMap<u64, Row>) -> Vec<Finding> {
+    let all = directory.channels();
+    if all.is_empty() {
+        let remedy = "add one with `vigilmon channel add`";
+        let text = "there are no channels, so no notifications are sent".to_owned();
+        return vec![finding("channels", FindingLevel::Warn, text, remedy)];
+    }
+    let off = all.values().filter_map(|channel| {
+        let why = channel.disabled.as_ref()?;
+        let text = format!("{} is disabled: {why}", channel.name);
+        let remedy = "fix its destination in the dashboard or with `vigilmon apply`";
+        Some(finding("channels", FindingLevel::Fail, text, remedy))
+    });
+    let failed = outbox
+        .values()
+        .filter(|row| row.state == RowState::Pending && row.first_failed_at.is_some());
+    let mut retries: BTreeMap<_, Vec<&Row>> = BTreeMap::new();
+    for row in failed {
+        retries.entry(row.channel).or_default().push(row);
+    }
+    let failing = retries.iter().filter_map(|(id, rows)| {
+        let name = &all.get(id)?.name;
+        let count = counted(rows.len(), "undelivered notification");
+        let text = format!("{name} has {count}: {}", rows.last()?.last_error);
+        let remedy = format!("run `vigilmon channel deliveries {name}`");
+        Some(finding("channels", FindingLevel::Warn, text, &remedy))
+    });
+    or_ok(
+        "channels",
+        off.chain(failing).collect(),
+        format!("{}, none disabled", counted(all.len(), "channel")),
+    )
+}
+
+/// Messages to people are read on other machines, where a link to loopback leads nowhere.
+pub(super) fn links(directory: &Directory, public_url: &str) -> Option<Finding> {
+    let is_loopback = match Url::parse(public_url).ok()?.host()? {
+        Host::Domain(name) => name == "localhost",
+        Host::Ipv4(ip) => ip.is_loopback(),
+        Host::Ipv6(ip) => ip.is_loopback(),
+    };
+    let reaches_people = directory
+        .channels()
+        .values()
+        .any(|it| it.kind.takes_digests());
+    let text =
+        format!("links in notifications point to {public_url}, which other devices cannot reach");
+    let remedy = "set --public-url to the URL at which users reach the coordinator";
+    (is_loopback && reaches_people).then(|| finding("links", FindingLevel::Warn, text, remedy))
+}
+
+/// Pages whose monitors and heartbeats were all removed.
+pub(super) fn status_pages(directory: &Directory) -> Vec<Finding> {
+    let all = directory.status_pages();
+    if all.is_empty() {
+        return Vec::new();
+    }
+    let pages = all.values().map(|one| &one.page);
+    let empty = pages.filter(|page| page.entries.is_empty()).map(|page| {
+        let text = format!("status page {} has no monitors left", page.slug);
+        let remedy = format!(
+            "run `vigilmon status-page edit {} --monitors NAME`, or remove the page",
+            page.slug
+        );
+        finding("pages", FindingLevel::Warn, text, &remedy)
+    });
+    let well = format!("{}, none empty", counted(all.len(), "status page"));
+    or_ok("pages", empty.collect(), well)
+}
+
+/// Monitors and heartbeats that no channel hears of. Without any channel that is one finding
+/// already.
+pub(super) fn alarms(configuration: &Configuration) -> Vec<Finding> {
+    if configuration.channels.is_empty() {
+        return Vec::new();
+    }
+    let unheard = configuration.unheard();
+    let warn = |text| finding("alarms", FindingLevel::Warn, text, "");
+    let names = unheard.names.iter().take(UNHEARD_MAX);
+    let mut found: Vec<_> = names
+        .map(|name| warn(format!("no channel is notified when {name} fails")))
+        .collect();
+    let more = unheard.names.len() - found.len();
+    if more > 0 {
+        let others = match more {
+            1 => "1 other fails".to_owned(),
+            more => format!("{more} others fail"),
+        };
+        found.push(warn(format!("no channel is notified when {others}")));
+    }
+    // The same helps all of them: it is said once, below the last.
+    if let Some(last) = found.last_mut() {
+        unheard.remedy.clone_into(&mut last.remedy);
+    }
+    let monitors = counted(configuration.monitors.len(), "monitor");
+    let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
+    let well = format!("{monitors} and {heartbeats}, none unrouted");
+    or_ok("alarms", found, well)
+}
+
+/// Routes whose monitors and heartbeats were all removed.
+pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
+    let all = directory.routes().values();
+    let found = all
+        .filter(|route| !directory.can_match(&route.monitors))
+        .map(|route| {
+            let removed = abbreviated(route.monitors.iter().map(Name::as_str));
+            let text = format!(
+                "route {} matches nothing after the removal of {removed}",
+                route.name
+            );
+            let remedy = "specify other monitors with `vigilmon route edit`, or remove the route";
+            finding("routes", FindingLevel::Warn, text, remedy)
+        });
+    found.take(FINDINGS_MAX).collect()
+}
+
+/// Active silences and maintenance windows, except those whose monitors were all removed.
+pub(super) fn silences(routing: &Routing, directory: &Directory, now: Time) -> Vec<Finding> {
+    let found = silence::active(routing, now)
+        .into_iter()
+        .filter(|(silence, _)| directory.can_match(&silence.monitors))
+        .map(|(silence, until)| {
+            let until = until.to_rfc3339();
+            let until = until.get(..16).unwrap_or(&until).replace('T', " ");
+            let text = format!(
+                "{silence} holds {} until {until} UTC",
+                silence.scope(routing)
+            );
+            let (kind, name) = (silence.kind(), shell_word(&silence.name()));
+            let remedy = format!("to remove it, run `vigilmon {kind} remove {name}`");
+            finding("silences", FindingLevel::Warn, text, &remedy)
+        });
+    or_ok("silences", found.collect(), "none active".to_owned())
+}

@@ -1,0 +1,239 @@
+//! Findings about regions, agents and their tokens.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use vigilmon_common::id::TokenId;
+use vigilmon_common::name::Region;
+use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::plural::counted;
+use vigilmon_common::session::assignment::RejectWhy;
+use vigilmon_common::time::Time;
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{FINDINGS_MAX, finding, or_ok};
+use crate::engine::{AgentView, Directory};
+
+/// How an agent that is gone comes back. The unit has the same name in every package.
+const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
+     (`journalctl -u vigilmon-agent`)";
+/// How long before an agent token expires `doctor` starts to warn.
+const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
+
+pub(super) fn regions(directory: &Directory) -> Vec<Finding> {
+    let mut watched: BTreeMap<&Region, usize> = BTreeMap::new();
+    for monitor in directory.monitors().filter(|m| !m.paused) {
+        for region in &monitor.spec.regions {
+            *watched.entry(region).or_default() += 1;
+        }
+    }
+    let empty = watched
+        .iter()
+        .filter(|(region, _)| directory.connected_agent(region).is_none());
+    let empty = empty.map(|(region, count)| {
+        let agents = directory.agents().values().map(|agent| &agent.record);
+        let mut gone =
+            agents.filter(|agent| agent.region == **region && agent.revoked_at.is_none());
+        let (text, remedy) = match gone.next() {
+            Some(agent) => (
+                format!("{region} has lost its agent {}", agent.name),
+                REVIVE.to_owned(),
+            ),
+            None => (
+                format!("{region} has no agent"),
+                format!(
+                    "run `vigilmon agent token add --region {region} --join` and start an agent \
+                     with the token"
+                ),
+            ),
+        };
+        let count = counted(*count, "monitor");
+        let text = format!("{text}; {count} assigned to it");
+        finding("regions", FindingLevel::Fail, text, &remedy)
+    });
+    let all = directory.regions();
+    let without = all
+        .keys()
+        .filter(|region| directory.connected_agent(region).is_none());
+    let count = counted(all.len(), "region");
+    let well = match without.count() {
+        0 => format!("{count}, no missing agents"),
+        idle => format!("{count}, {idle} unused and without an agent"),
+    };
+    or_ok(
+        "regions",
+        empty.chain(idle_regions(directory)).collect(),
+        well,
+    )
+}
+
+pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
+    let good = directory.agents().values();
+    let good: Vec<_> = good
+        .filter(|agent| agent.record.revoked_at.is_none())
+        .collect();
+    if good.is_empty() {
+        let region = directory.regions().keys().next();
+        let region = region.map_or("REGION", Region::as_str);
+        let text = "there are no agents, so no checks are running".to_owned();
+        let remedy = format!(
+            "create a token with `vigilmon agent token add --region {region} --join` and start an \
+             agent with it"
+        );
+        return vec![finding("agents", FindingLevel::Warn, text, &remedy)];
+    }
+    let found = good.iter().flat_map(|agent| of_agent(agent, now)).collect();
+    or_ok(
+        "agents",
+        found,
+        format!("{}, none disconnected", counted(good.len(), "agent")),
+    )
+}
+
+/// Expired and expiring tokens that agents depend on. A token is only checked when an agent
+/// connects, so its expiry has no visible effect until the next reconnection.
+pub(super) fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
+    let mut users: BTreeMap<TokenId, Vec<&AgentView>> = BTreeMap::new();
+    let agents = directory.agents().values();
+    for agent in agents.filter(|agent| agent.record.revoked_at.is_none()) {
+        users.entry(agent.record.token).or_default().push(agent);
+    }
+    let found = users.into_iter().filter_map(|(id, agents)| {
+        let token = directory.agent_token_by_id(id)?;
+        let expires_at = token.expires_at?;
+        if expires_at.since(now) > TOKEN_EXPIRY_WARNING {
+            return None;
+        }
+        let region = &token.region;
+        let who = match agents.as_slice() {
+            [agent] => agent.record.name.to_string(),
+            several => counted(several.len(), "agent"),
+        };
+        let expiry = if expires_at > now {
+            format!("expires at {expires_at}; after that, it cannot be used to reconnect")
+        } else {
+            format!("expired at {expires_at} and cannot be used to reconnect")
+        };
+        let text = format!("the token of {who} in {region} {expiry}");
+        let remedy = format!(
+            "run `vigilmon agent token add --region {region} --join`, restart each agent with the \
+             new token, then run `vigilmon agent token revoke {id}`"
+        );
+        Some(finding("agents", FindingLevel::Warn, text, &remedy))
+    });
+    found.take(FINDINGS_MAX).collect()
+}
+
+/// Agents that share a name and a token.
+pub(super) fn duplicates(directory: &Directory, now: Time) -> Vec<Finding> {
+    let agents = directory.agents().values();
+    agents
+        .filter(|agent| agent.record.revoked_at.is_none())
+        .filter_map(|agent| {
+            let seen_at = agent.takeovers.duplicate_seen_at(now)?;
+            let ago = vigilmon_common::duration::format(Duration::from_secs(
+                now.since(seen_at).as_secs(),
+            ));
+            let (name, region) = (&agent.record.name, &agent.record.region);
+            Some(Finding {
+                check: "agents".to_owned(),
+                level: FindingLevel::Warn.into(),
+                text: format!(
+                    "several processes run as {name} in {region} with the same token and keep \
+                     disconnecting each other, most recently {ago} ago"
+                ),
+                remedy: "give each agent a unique --name, or stop the duplicate".to_owned(),
+            })
+        })
+        .take(FINDINGS_MAX)
+        .collect()
+}
+
+/// Regions that no monitor uses.
+fn idle_regions(directory: &Directory) -> impl Iterator<Item = Finding> {
+    let used: BTreeSet<&Region> = directory.monitors().flat_map(|m| &m.spec.regions).collect();
+    let has_monitors = !used.is_empty();
+    let idle = directory
+        .regions()
+        .keys()
+        .filter(move |r| !used.contains(r));
+    idle.filter_map(move |region| {
+        let (text, remedy) = match directory.connected_agent(region) {
+            Some(_) if !has_monitors => return None,
+            Some(_) => (
+                format!("{region} has an agent, but no monitor uses it"),
+                format!("run `vigilmon region assign {region}` to add it to all monitors"),
+            ),
+            None => (
+                format!("{region} has no agent and no monitors; new monitors use it by default"),
+                format!("start an agent there, or run `vigilmon region remove {region}`"),
+            ),
+        };
+        Some(finding("regions", FindingLevel::Warn, text, &remedy))
+    })
+}
+
+fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
+    let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
+    let name = format!("{} in {}", agent.record.name, agent.record.region);
+    if agent.session.is_none() {
+        let gone = Duration::from_secs(now.since(agent.since).as_secs());
+        let gone = vigilmon_common::duration::format(gone);
+        let remedy = format!(
+            "if another agent replaced it, it is removed after a day; otherwise {REVIVE}, or run \
+             `vigilmon agent revoke`"
+        );
+        return vec![warn(
+            format!("{name} has been disconnected for {gone}"),
+            &remedy,
+        )];
+    }
+    let faults = agent.health.iter().flat_map(|health| &health.faults);
+    let finding = |fault: &Reason| match fault.code {
+        ReasonCode::AgentBlind => warn(
+            format!("{name}: {fault}"),
+            "check its network and its --references; until then, targets that do not respond to \
+             it are not reported as down",
+        ),
+        code => warn(
+            format!("{name}: {code} {}", fault.text),
+            "check its log; it abstains from voting until the fault clears",
+        ),
+    };
+    let mut found: Vec<_> = faults.map(finding).collect();
+    let denied = agent
+        .rejected
+        .iter()
+        .filter(|r| r.why == RejectWhy::AddressDenied);
+    let denied = denied.count();
+    if denied > 0 {
+        let denied = counted(denied, "monitor");
+        let text = format!("{name} cannot check {denied}: the address is not allowed");
+        found.push(warn(
+            text,
+            "allow the network on the agent with --allow-net CIDR, VIGILMON_ALLOW_NET or \
+             `[addresses] allow`; the value `private` covers all private networks, but not \
+             loopback or link-local addresses",
+        ));
+    }
+    let others = agent.rejected.len() - denied;
+    if others > 0 {
+        let others = counted(others, "monitor");
+        let text = format!("{name} cannot check {others}");
+        found.push(warn(text, "run `vigilmon agent show` for details"));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_coordinator_without_agents_is_not_called_well() {
+        let found = agents(&Directory::default(), Time::EPOCH);
+        assert_eq!(found.len(), 1);
+        assert_eq!(found[0].level(), FindingLevel::Warn);
+        assert!(found[0].remedy.contains("agent token add"), "{found:?}");
+    }
+}

@@ -1,0 +1,74 @@
+//! Findings about open incidents.
+
+use std::time::Duration;
+
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::fleet::unjudged::outages;
+use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::plural::counted;
+use vigilmon_common::time::Time;
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{finding, or_ok};
+
+/// An incident that is open for longer is worth a look.
+const LONG: Duration = Duration::from_secs(24 * 3600);
+
+pub(super) fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
+    let found = open.iter().filter_map(|incident| match &incident.subject {
+        Subject::System(facts) if incident.reason.code == ReasonCode::MonitorsUnjudged => {
+            let remedy = "run `vigilmon monitor show NAME` to see the cause in each region";
+            let text = facts.summary.clone();
+            Some(finding("monitors", FindingLevel::Fail, text, remedy))
+        }
+        Subject::System(_) => outages::monitors_of(incident).map(|down| {
+            let names = abbreviated(down.iter().map(String::as_str));
+            let remedy = "fix the targets, and start the missing agents";
+            let text = format!("down without a quorum: {names}");
+            finding("monitors", FindingLevel::Fail, text, remedy)
+        }),
+        Subject::Monitor(_) => None,
+    });
+    or_ok(
+        "monitors",
+        found.collect(),
+        format!(
+            "{}, no persistent evaluation problems",
+            counted(count, "monitor")
+        ),
+    )
+}
+
+pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
+    let found = open.iter().filter_map(|incident| {
+        let id = incident.id;
+        match &incident.subject {
+            // Their regions and monitors are among the findings already.
+            Subject::System(_) if is_found_elsewhere(incident.reason.code) => None,
+            Subject::System(facts) => {
+                let remedy = format!("run `vigilmon incident show {id}`");
+                let text = facts.summary.clone();
+                Some(finding("incidents", FindingLevel::Fail, text, &remedy))
+            }
+            Subject::Monitor(facts) => {
+                let lasts = now.since(incident.started_at);
+                (lasts > LONG).then(|| {
+                    let days = counted(lasts.as_secs() / LONG.as_secs(), "day");
+                    let text = format!("{} has been down for {days}", facts.name);
+                    let remedy = "fix the target, or pause or remove the monitor";
+                    finding("incidents", FindingLevel::Warn, text, remedy)
+                })
+            }
+        }
+    });
+    or_ok(
+        "incidents",
+        found.collect(),
+        format!("{} open, none long-running", open.len()),
+    )
+}
+
+fn is_found_elsewhere(code: ReasonCode) -> bool {
+    matches!(code, ReasonCode::RegionLost | ReasonCode::MonitorsUnjudged)
+}
