@@ -152,7 +152,7 @@ impl Wanted {
                 "name" => wanted.name = true,
                 "fallback" => wanted.fallback = true,
                 "time_zone" => wanted.time_zone = true,
-                "service" => wanted.kind = true,
+                "service" | "inbox" => wanted.kind = true,
                 kind if ChannelKind::choices().contains(&kind) => wanted.kind = true,
                 _ => {
                     let remedy = format!(
