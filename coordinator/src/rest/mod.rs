@@ -26,6 +26,7 @@ mod body;
 mod error;
 mod hints;
 mod keys;
+mod openapi;
 mod operation;
 mod request;
 mod response;
@@ -47,6 +48,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(55);
 
 /// The routes of the REST API. `rate` is the number of requests per token and minute.
 pub(crate) fn router(gateway: Gateway, rate: Option<NonZeroU32>, rate_limited: Counter) -> Router {
+    let documentation = openapi::router(gateway.public_url());
     let server = Server {
         gateway,
         limiter: rate.map(|rate| Mutex::new(RateLimiter::new(rate))),
@@ -58,6 +60,7 @@ pub(crate) fn router(gateway: Gateway, rate: Option<NonZeroU32>, rate_limited: C
         .route(&format!("{PREFIX}/"), any(serve))
         .route(&format!("{PREFIX}/{{*path}}"), any(serve))
         .with_state(Arc::new(server))
+        .merge(documentation)
 }
 
 /// Whether a path belongs to the REST API.

@@ -51,7 +51,6 @@ pub(super) struct Route {
     /// `Service/Method`.
     pub(super) rpc: &'static str,
     /// The unique `operationId` in the OpenAPI document.
-    #[allow(dead_code, reason = "only the OpenAPI document uses it")]
     pub(super) operation_id: &'static str,
     /// The request field that `{ref}` sets.
     pub(super) ref_field: &'static str,

@@ -39,6 +39,7 @@ mod mail;
 mod names;
 mod on_call;
 mod open_incidents;
+mod openapi;
 mod outbound_proxy;
 mod pages;
 mod ping;

@@ -2,6 +2,7 @@
 //! what is tested, so these run one by one and beside nothing else.
 
 mod ack;
+mod api_reference;
 mod below_a_path;
 mod dashboard;
 mod forms;

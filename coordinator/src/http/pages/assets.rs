@@ -22,6 +22,11 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
     const JS: &str = "text/javascript; charset=utf-8";
     let all = [
         ("pages.css", CSS, include_str!("../../../assets/pages.css")),
+        (
+            "reference.css",
+            CSS,
+            include_str!("../../../assets/reference.css"),
+        ),
         ("pages.js", JS, include_str!("../../../assets/pages.js")),
         ("charts.js", JS, include_str!("../../../assets/charts.js")),
         ("forms.js", JS, include_str!("../../../assets/forms.js")),

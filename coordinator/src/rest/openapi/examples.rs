@@ -1,0 +1,43 @@
+//! Example request bodies. An end-to-end test sends each of them to a coordinator.
+
+use serde_json::{Value, json};
+
+/// The example body of an operation, if it has one.
+pub(super) fn body(operation_id: &str) -> Option<Value> {
+    let http = json!({"url": "https://shop.example.com/health"});
+    Some(match operation_id {
+        "createMonitor" => json!({"name": "shop", "spec": {"http": http, "interval_seconds": 60}}),
+        "updateMonitor" => json!({"spec": {"interval_seconds": 30}}),
+        "runCheck" => json!({"spec": {"http": http}}),
+        "createHeartbeat" => json!({"name": "nightly-backup", "spec": {"every_seconds": 86400}}),
+        "updateHeartbeat" => json!({"spec": {"grace_seconds": 1800}}),
+        "rotatePingUrl" => json!({"overlap_seconds": 3600}),
+        "acknowledgeIncident" => json!({"note": "Investigating"}),
+        "resolveIncident" => json!({"force": true}),
+        "commentOnIncident" => json!({"text": "Rolled back the deployment"}),
+        "createChannel" => {
+            json!({"name": "ops", "webhook": {"url": "https://hooks.example.com/vigilmon"}})
+        }
+        "updateChannel" => json!({"time_zone": "Europe/Berlin"}),
+        "createRoute" => json!({"name": "critical", "severities": ["critical"], "to": ["ops"]}),
+        "updateRoute" => json!({"remind_seconds": 3600}),
+        "createSilence" => json!({
+            "match": {"monitors": ["shop"]},
+            "duration_seconds": 3600,
+            "reason": "Deployment",
+        }),
+        "createStatusPage" => json!({"name": "public", "title": "Shop", "monitors": ["shop"]}),
+        "updateStatusPage" => json!({"title": "Shop status"}),
+        "createPost" => json!({"status": "investigating", "text": "Checkout is slow."}),
+        "createRegion" => json!({"id": "sa-east", "display_name": "South America"}),
+        "updateRegion" => json!({"display_name": "Brazil"}),
+        "reassignRegion" => json!({"new_region": "us-east", "dry_run": true}),
+        "createAgentToken" => json!({"region": "us-east", "label": "edge-1"}),
+        "createToken" => json!({"role": "viewer", "label": "grafana"}),
+        "createSignInLink" => json!({"read_only": true}),
+        "planConfig" | "applyConfig" => {
+            json!({"configuration": {"monitors": [{"name": "shop", "spec": {"http": http}}]}})
+        }
+        _ => return None,
+    })
+}

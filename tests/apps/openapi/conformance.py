@@ -1,0 +1,151 @@
+"""Checks a live coordinator against its OpenAPI document. Usage: conformance.py BINARY [FLAG...]
+
+First calls every operation with the document's examples, and requires a successful response that
+matches the document. Then runs Schemathesis. Flags override the defaults for Schemathesis.
+"""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import httpx
+import sandbox
+from jsonschema import Draft202012Validator
+
+CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
+# Limited by count, so that a slow machine tests as much as a fast one. The caller has a deadline.
+FLAGS = f"--seed 1 --phases fuzzing --max-examples 10 --checks {CHECKS}"
+# The event stream does not end.
+FIXED_FLAGS = "--exclude-operation-id watchEvents --suppress-health-check all --generation-database none --no-shrink"
+
+
+def strict_document() -> dict[str, Any]:
+    """The document, changed so that an undocumented key in a response is a violation."""
+    document = httpx.get(f"{sandbox.ORIGIN}/api/openapi.json").raise_for_status().json()
+    for schema in document["components"]["schemas"].values():
+        if schema.get("type") == "object":
+            schema.setdefault("additionalProperties", False)
+    return document
+
+
+class Api:
+    """Calls operations by ID, and validates each request body and response."""
+
+    def __init__(self, document: dict[str, Any], token: str) -> None:
+        self.components = document["components"]
+        self.operations = {
+            operation["operationId"]: (method, path, operation)
+            for path, methods in document["paths"].items()
+            for method, operation in methods.items()
+        }
+        self.uncalled = set(self.operations)
+        # The path parameters of existing objects, by the first segment of the path.
+        self.objects: dict[str, dict[str, Any]] = {}
+        self.client = httpx.Client(
+            base_url=document["servers"][0]["url"],
+            headers={"Authorization": f"Bearer {token}"},
+            timeout=sandbox.TIMEOUT_SECONDS,
+        )
+
+    def validate(self, name: str, value: object, schema: dict[str, Any]) -> None:
+        formats = Draft202012Validator.FORMAT_CHECKER
+        validator = Draft202012Validator({**schema, "components": self.components}, format_checker=formats)
+        errors = [f"{error.json_path}: {error.message}" for error in validator.iter_errors(value)]
+        assert not errors, f"{name}: {errors}"
+
+    def call(self, name: str, body: object = None, **query: Any) -> Any:
+        """Sends the example unless there is a body, and returns `data`."""
+        method, path, operation = self.operations[name]
+        if content := operation.get("requestBody", {}).get("content", {}).get("application/json"):
+            body = body or content.get("example", {})
+            self.validate(name, body, content["schema"])
+        path = path.format(**self.objects.get(path.split("/")[1], {}))
+        self.uncalled.discard(name)
+        with self.client.stream(method, path, json=body, params=query) as response:
+            assert response.is_success, f"{name}: {response.status_code} {response.read()!r}"
+            media_type = response.headers["Content-Type"].split(";")[0]
+            schema = operation["responses"][str(response.status_code)]["content"][media_type]["schema"]
+            if media_type != "application/json":
+                return next(response.iter_bytes())
+            value = json.loads(response.read())
+        self.validate(name, value, schema)
+        return value["data"]
+
+
+def create_objects(api: Api) -> None:
+    """Creates an object in each collection, with results, pings, an incident and deliveries."""
+    objects = api.objects
+    for collection, name in [
+        ("regions", "createRegion"),
+        ("channels", "createChannel"),
+        ("routes", "createRoute"),
+        ("monitors", "createMonitor"),
+        ("heartbeats", "createHeartbeat"),
+        ("status-pages", "createStatusPage"),
+        ("silences", "createSilence"),
+        ("tokens", "createToken"),
+        ("agent-tokens", "createAgentToken"),
+    ]:
+        data = api.call(name)
+        objects[collection] = {"ref": data.get("token", data)["id"]}
+    objects["config"] = {"id": objects["monitors"]["ref"]}
+    objects["status-pages"]["number"] = api.call("createPost")["number"]
+    objects["agents"] = {"ref": sandbox.until("an agent connects", lambda: api.call("listAgents"))[0]["id"]}
+
+    httpx.post(f"{api.call('getPingUrl')['url']}/fail", content="disk full").raise_for_status()
+    objects["heartbeats"]["number"] = sandbox.until("the ping is stored", lambda: api.call("listPings"))[0]["number"]
+    incidents = sandbox.until("an incident opens", lambda: api.call("listHeartbeatIncidents"))
+    objects["incidents"] = {"ref": incidents[0]["id"]}
+    sandbox.until("the monitor has a result", lambda: api.call("listResults"))
+
+    api.call("testChannel")
+    finished = sandbox.until("a delivery ends", lambda: [it for it in api.call("listDeliveries") if it["can_resend"]])
+    objects["channels"]["delivery"] = finished[0]["id"]
+
+
+def call_remaining_operations(api: Api) -> None:
+    api.call("watchEvents", cursor="oldest")
+    api.call("listMonitors", page=1)
+    api.call("listMonitorIncidents", page=1)
+    hosted = {"url": sandbox.CLOSED_PORT, "method": "GET", "expected_status_code": 204, "keyword": "ok"}
+    api.call("createMonitor", {"name": "hosted", "check_interval_seconds": 60, "is_active": False, **hosted})
+    api.call("planConfig", {"configuration": api.call("exportConfig")})
+    # These end or remove objects, so their order matters.
+    last = ["resolveIncident", "pauseHeartbeat", "resumeHeartbeat", "deletePost", "deleteStatusPage", "deleteSilence"]
+    last += ["deleteRoute", "deleteChannel", "deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent"]
+    last += ["revokeAgentToken", "revokeToken"]
+    for name in [*sorted(api.uncalled - set(last)), *last]:
+        api.call(name)
+
+
+def run_schemathesis(api: Api, own_token: str, flags: list[str]) -> None:
+    environment = {
+        "SCHEMATHESIS_HOOKS": str(Path(__file__).with_name("hooks.py")),
+        "EXISTING_OBJECTS": json.dumps(api.objects),
+        "OWN_TOKEN_ID": own_token,
+    }
+    command = [Path(sys.executable).with_name("schemathesis"), "run", "openapi.json", "--url", str(api.client.base_url)]
+    command += ["--header", f"Authorization: {api.client.headers['Authorization']}"]
+    command += ["--request-timeout", str(sandbox.TIMEOUT_SECONDS), *FIXED_FLAGS.split(), *FLAGS.split(), *flags]
+    assert subprocess.run(command, env=os.environ | environment).returncode == 0, "Schemathesis failed"
+    # Otherwise Schemathesis may have tested nothing but the 401 response.
+    api.call("listTokens")
+
+
+def main(binary: str, *flags: str) -> None:
+    with sandbox.coordinator(binary, "--demo") as token:
+        document = strict_document()
+        Path("openapi.json").write_text(json.dumps(document))
+        api = Api(document, token)
+        [own_token] = api.call("listTokens")
+        create_objects(api)
+        call_remaining_operations(api)
+        create_objects(api)
+        run_schemathesis(api, own_token["id"], list(flags))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
