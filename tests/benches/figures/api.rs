@@ -38,6 +38,18 @@ pub(crate) fn authorised<T>(message: T, token: &str) -> tonic::Request<T> {
     request
 }
 
+/// An HTTP monitor with default settings, for a coordinator without agents.
+pub(crate) fn http_spec(number: usize) -> v1::MonitorSpec {
+    let http = v1::HttpSpec {
+        url: format!("http://127.0.0.1:9/{number}"),
+        ..Default::default()
+    };
+    v1::MonitorSpec {
+        kind: Some(v1::monitor_spec::Kind::Http(http)),
+        ..Default::default()
+    }
+}
+
 /// Saves monitors, each with a name and a specification.
 pub(crate) async fn add_monitors(
     channel: Channel,

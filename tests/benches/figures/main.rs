@@ -13,6 +13,7 @@ mod decisions;
 mod first;
 mod heartbeats;
 mod pages;
+mod rest;
 mod results;
 mod status_page;
 mod storms;
@@ -28,7 +29,7 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 12] = [
+    let figures: [(&str, fn()); 13] = [
         ("first", first::print),
         ("alerts", alerts::print),
         ("storms", storms::print),
@@ -39,6 +40,7 @@ fn main() {
         ("heartbeats", heartbeats::print),
         ("uptime", uptime::print),
         ("status", status_page::print),
+        ("rest", rest::print),
         ("cluster", cluster::print),
         ("system", system::print),
     ];

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use vigilmon_proto::v1;
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
@@ -10,7 +9,7 @@ use vigilmon_tests::up::{Options, REGIONS, Up};
 
 use crate::{api, pages, status_page};
 
-const MONITORS: u64 = 10_000;
+const MONITORS: usize = 10_000;
 const DAYS: &str = "90";
 /// What the status page shows of them.
 const ENTRIES: usize = 50;
@@ -20,7 +19,7 @@ pub(crate) fn print() {
     up.cli().ok(&["region", "add", REGIONS[0]]);
     wait_for(async {
         let channel = api::connect(&up).await;
-        let specs = (0..MONITORS).map(|n| (format!("load-{n}"), spec(n)));
+        let specs = (0..MONITORS).map(|n| (format!("load-{n}"), api::http_spec(n)));
         api::add_monitors(channel, &api::token(&up), specs).await;
     });
     let shown: Vec<String> = (0..ENTRIES).map(|n| format!("load-{n}")).collect();
@@ -66,16 +65,4 @@ fn start_again(up: &mut Up) -> Duration {
     let start = Instant::now();
     up.start_again(&Options::coordinator());
     start.elapsed()
-}
-
-/// Watches what nobody checks: no agent comes.
-fn spec(n: u64) -> v1::MonitorSpec {
-    let http = v1::HttpSpec {
-        url: format!("http://127.0.0.1:9/{n}"),
-        ..Default::default()
-    };
-    v1::MonitorSpec {
-        kind: Some(v1::monitor_spec::Kind::Http(http)),
-        ..Default::default()
-    }
 }
