@@ -20,8 +20,16 @@ pub(crate) async fn list(
     request: v1::ListIncidentsRequest,
 ) -> Result<v1::ListIncidentsResponse> {
     let size = page::size(request.page_size)?;
-    let place = page::token(&request.page_token, IncidentPlace::read)?;
+    let mut skip = page::skip(request.skip)?;
+    let mut place = page::token(&request.page_token, IncidentPlace::read)?;
     let monitor = monitor_id(ctx, &request.monitor)?;
+    // Skip in steps, so that a large `skip` does not load the whole history at once.
+    while skip > 0 {
+        let step = skip.min(page::SIZE_MAX);
+        let skipped = ctx.incidents_behind(monitor, place, request.open_only, step).await?;
+        place = skipped.last().map(|last| IncidentPlace::of(last)).or(place);
+        skip = if skipped.len() == step { skip - step } else { 0 };
+    }
     let found = ctx
         .incidents_behind(monitor, place, request.open_only, size + 1)
         .await?;
@@ -114,7 +122,7 @@ async fn find_id(ctx: &Viewer, text: &str) -> Result<IncidentId> {
     }
 }
 
-/// The monitor that a filter selects. A deleted monitor can be selected by its ID.
+/// The monitor or heartbeat that a filter selects. A deleted one can be selected by its ID.
 fn monitor_id(ctx: &Viewer, reference: &str) -> Result<Option<MonitorId>> {
     if reference.is_empty() {
         return Ok(None);
@@ -122,7 +130,7 @@ fn monitor_id(ctx: &Viewer, reference: &str) -> Result<Option<MonitorId>> {
     match (ctx.monitor(reference), reference.parse()) {
         (Ok(monitor), _) => Ok(Some(monitor.id)),
         (Err(_), Ok(id)) => Ok(Some(id)),
-        (Err(error), Err(_)) => Err(error.into()),
+        (Err(error), Err(_)) => Ok(Some(ctx.heartbeat(reference).map_err(|_| error)?.id)),
     }
 }
 

@@ -59,6 +59,7 @@ mod warnings;
 pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Viewer};
 pub(crate) use error::{ApiError, Result};
 pub(crate) use method::{Method, Reply, Streaming};
+pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
 pub use surroundings::{Coordinators, Enrollment, Surroundings};
 
 pub(crate) use crate::engine::Object;

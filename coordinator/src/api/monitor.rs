@@ -30,6 +30,7 @@ pub(crate) async fn list(
     request: v1::ListMonitorsRequest,
 ) -> Result<v1::ListMonitorsResponse> {
     let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let skip = page::skip(request.skip)?;
     let filter = Filter::asked::<v1::MonitorStatus>(request.statuses, request.labels)?;
     let (found, total) = {
         let directory = ctx.resources();
@@ -37,9 +38,8 @@ pub(crate) async fn list(
         let status = |of: MonitorId| Some(v1::MonitorStatus::from(statuses.get(&of)?.status));
         let takes =
             |one: &&Arc<Monitor>| filter.takes(&one.spec.labels, || status(one.id).map(i32::from));
-        let wanted: Vec<_> = directory.monitors().filter(takes).collect();
-        let found = page.of(wanted.iter().copied(), |monitor| monitor.spec.name.as_str());
-        (found, wanted.len())
+        let wanted = directory.monitors().filter(takes);
+        page.of_sorted(wanted, skip, |monitor| monitor.spec.name.as_str())
     };
     let ids: Vec<MonitorId> = found.iter().map(|monitor| monitor.id).collect();
     let views = ctx.views(Some(&ids)).await?;
@@ -63,7 +63,7 @@ pub(crate) async fn create(ctx: &Editor, request: v1::CreateMonitorRequest) -> R
     let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
     let spec = given.spec.unwrap_or_default();
     let draft = draft_from_wire(&given.name, &spec)?;
-    let monitor = ctx.create_monitor(draft).await?;
+    let monitor = ctx.add_monitor(draft, request.paused).await?;
     Ok(after_change(ctx, None, &monitor).await)
 }
 
@@ -73,6 +73,7 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let (id, version) = (stored.id.to_string(), etag(&given.etag));
+    let has_edit = request.paused.is_none() || !mask.is_empty();
     let (report_moved, mut moved) = oneshot::channel();
     // Checked inside the edit, so that a concurrent update cannot add a secret unnoticed.
     let edit = move |stored: &MonitorSpec| {
@@ -86,7 +87,8 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
         }
         Ok(draft)
     };
-    let monitor = ctx.update_monitor(&id, version, edit).await?;
+    let edit = has_edit.then_some(edit);
+    let monitor = ctx.change_monitor(&id, version, edit, request.paused).await?;
     let mut response = after_change(ctx, Some(&stored), &monitor).await;
     if let Ok(moved) = moved.try_recv() {
         add_warning(&mut response.advice, &moved.warning());

@@ -10,7 +10,7 @@ use super::{Result, error};
 /// Items of a page where the caller does not say.
 const SIZE_DEFAULT: usize = 100;
 /// Most items of a page.
-const SIZE_MAX: usize = 1000;
+pub(crate) const SIZE_MAX: usize = 1000;
 /// Longest token that is read, in bytes: a name of the longest letters, and what stands before it.
 const TOKEN_MAX: usize = 2 + 4 * NAME_MAX;
 
@@ -25,6 +25,11 @@ pub(super) fn size(asked: i32) -> Result<usize> {
             "",
         )),
     }
+}
+
+/// The number of items that a request skips.
+pub(super) fn skip(requested: i32) -> Result<usize> {
+    usize::try_from(requested).map_err(|_| error::invalid_field("skip", "must not be negative", ""))
 }
 
 /// What a page token says; `None` for the first page.
@@ -91,11 +96,31 @@ impl ByName {
         all: impl IntoIterator<Item = &'a T>,
         name: impl Fn(&T) -> &str,
     ) -> Vec<T> {
+        let mut all: Vec<&T> = all.into_iter().collect();
+        all.sort_by(|a, b| name(a).cmp(name(b)));
+        self.of_sorted(all, 0, name).0
+    }
+
+    /// Like [`of`](Self::of) for items that are sorted by name, in one pass. Also returns the number of
+    /// all items.
+    pub(super) fn of_sorted<'a, T: Clone + 'a>(
+        &self,
+        all: impl IntoIterator<Item = &'a T>,
+        skip: usize,
+        name: impl Fn(&T) -> &str,
+    ) -> (Vec<T>, usize) {
+        let mut seen = 0;
+        let mut all = all.into_iter();
         let after = self.after.as_deref();
-        let is_behind = |item: &&T| after.is_none_or(|after| name(item) > after);
-        let mut behind: Vec<&T> = all.into_iter().filter(is_behind).collect();
-        behind.sort_by(|a, b| name(a).cmp(name(b)));
-        behind.into_iter().take(self.size + 1).cloned().collect()
+        let page = all
+            .by_ref()
+            .inspect(|_| seen += 1)
+            .skip_while(|item| after.is_some_and(|after| name(item) <= after))
+            .skip(skip)
+            .take(self.size + 1)
+            .cloned()
+            .collect();
+        (page, seen + all.count())
     }
 
     /// The page of what [`of`](Self::of) gave, as messages, and the token of the next one; empty

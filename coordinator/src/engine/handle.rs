@@ -130,7 +130,17 @@ impl Handle {
         by: Actor,
         draft: MonitorDraft,
     ) -> Result<Arc<Monitor>, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.create_monitor(&by, draft).await }))
+        self.add_monitor(by, draft, false).await
+    }
+
+    /// Saves a new monitor that may be paused from the start.
+    pub(crate) async fn add_monitor(
+        &self,
+        by: Actor,
+        draft: MonitorDraft,
+        paused: bool,
+    ) -> Result<Arc<Monitor>, CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.create_monitor(&by, draft, paused).await }))
             .await
     }
 
@@ -146,9 +156,22 @@ impl Handle {
         etag: Option<u64>,
         edit: impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static,
     ) -> Result<Arc<Monitor>, CommandError> {
+        self.change_monitor(by, reference, etag, Some(edit), None).await
+    }
+
+    /// Edits a monitor and pauses or resumes it in one commit. Without an edit, the stored settings
+    /// are not validated again, so that a monitor can always be paused.
+    pub(crate) async fn change_monitor(
+        &self,
+        by: Actor,
+        reference: &str,
+        etag: Option<u64>,
+        edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
+        paused: Option<bool>,
+    ) -> Result<Arc<Monitor>, CommandError> {
         let reference = reference.to_owned();
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.update_monitor(&by, &reference, etag, edit).await })
+            Box::pin(async move { fleet.update_monitor(&by, &reference, etag, edit, paused).await })
         })
         .await
     }
@@ -163,11 +186,8 @@ impl Handle {
         reference: &str,
         paused: bool,
     ) -> Result<Arc<Monitor>, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.pause_monitor(&by, &reference, paused).await })
-        })
-        .await
+        let no_edit = None::<fn(&MonitorSpec) -> Result<MonitorDraft, Problems>>;
+        self.change_monitor(by, reference, None, no_edit, Some(paused)).await
     }
 
     /// Removes a monitor; what is open closes.

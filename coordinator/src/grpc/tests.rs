@@ -34,6 +34,7 @@ fn create(name: &str, spec: v1::MonitorSpec) -> v1::CreateMonitorRequest {
             spec: Some(spec),
             ..v1::Monitor::default()
         }),
+        ..Default::default()
     }
 }
 

@@ -187,8 +187,8 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
             project: client.project.clone(),
             open_only: args.open,
             monitor: args.monitor.clone().unwrap_or_default(),
-            page_size: 0,
             page_token,
+            ..Default::default()
         };
         let page = client
             .incidents()

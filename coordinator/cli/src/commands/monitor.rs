@@ -319,6 +319,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let request = v1::CreateMonitorRequest {
         project: client.project.clone(),
         monitor: Some(monitor),
+        ..Default::default()
     };
     let made = client
         .monitors()
@@ -385,6 +386,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
                 ..Default::default()
             }),
             update_mask: Some(prost_types::FieldMask { paths }),
+            ..Default::default()
         };
         Ok(client
             .monitors()

@@ -47,11 +47,12 @@ impl Editor {
     }
 
     commands! {
-        create_monitor(draft: MonitorDraft) -> Arc<Monitor>;
-        update_monitor(
+        add_monitor(draft: MonitorDraft, paused: bool) -> Arc<Monitor>;
+        change_monitor(
             reference: &str,
             etag: Option<u64>,
-            edit: impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static
+            edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
+            paused: Option<bool>
         ) -> Arc<Monitor>;
         pause_monitor(reference: &str, paused: bool) -> Arc<Monitor>;
         remove_monitor(reference: &str, etag: Option<u64>) -> ();

@@ -27,13 +27,17 @@ impl Fleet {
         &mut self,
         by: &Actor,
         draft: MonitorDraft,
+        paused: bool,
     ) -> Result<Arc<Monitor>, Failure> {
         let spec = self.check(&draft)?;
         self.refuse_taken(&spec.name, None)?;
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
-        let monitor = Monitor::new(MonitorId::new(at, random), spec, now);
-        self.save(by, "monitor.create", monitor, None, now).await
+        let monitor = Monitor {
+            paused,
+            ..Monitor::new(MonitorId::new(at, random), spec, now)
+        };
+        self.save(by, &["monitor.create"], monitor, None, now).await
     }
 
     pub(crate) async fn update_monitor(
@@ -41,44 +45,30 @@ impl Fleet {
         by: &Actor,
         reference: &str,
         etag: Option<u64>,
-        edit: impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send,
+        edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send>,
+        paused: Option<bool>,
     ) -> Result<Arc<Monitor>, Failure> {
         let former = self.find(reference, etag)?;
-        let spec = self.check(&edit(&former.spec)?)?;
-        self.refuse_taken(&spec.name, Some(former.id))?;
-        if spec == former.spec {
+        let now = self.context.clock.now();
+        let mut monitor = former.saved_again(now);
+        if let Some(edit) = edit {
+            monitor.spec = self.check(&edit(&former.spec)?)?;
+            self.refuse_taken(&monitor.spec.name, Some(former.id))?;
+        }
+        monitor.paused = paused.unwrap_or(former.paused);
+        let mut actions = Vec::new();
+        if monitor.spec != former.spec {
+            actions.push("monitor.update");
+        }
+        match (former.paused, monitor.paused) {
+            (false, true) => actions.push("monitor.pause"),
+            (true, false) => actions.push("monitor.resume"),
+            (false, false) | (true, true) => {}
+        }
+        if actions.is_empty() {
             return Ok(former);
         }
-        let now = self.context.clock.now();
-        let monitor = Monitor {
-            spec,
-            ..former.saved_again(now)
-        };
-        self.save(by, "monitor.update", monitor, Some(&former), now)
-            .await
-    }
-
-    pub(crate) async fn pause_monitor(
-        &mut self,
-        by: &Actor,
-        reference: &str,
-        paused: bool,
-    ) -> Result<Arc<Monitor>, Failure> {
-        let former = self.find(reference, None)?;
-        if former.paused == paused {
-            return Ok(former);
-        }
-        let now = self.context.clock.now();
-        let monitor = Monitor {
-            paused,
-            ..former.saved_again(now)
-        };
-        let action = if paused {
-            "monitor.pause"
-        } else {
-            "monitor.resume"
-        };
-        self.save(by, action, monitor, Some(&former), now).await
+        self.save(by, &actions, monitor, Some(&former), now).await
     }
 
     pub(crate) async fn remove_monitor(
@@ -129,17 +119,16 @@ impl Fleet {
     async fn save(
         &mut self,
         by: &Actor,
-        action: &str,
+        actions: &[&str],
         monitor: Monitor,
         former: Option<&Monitor>,
         now: Time,
     ) -> Result<Arc<Monitor>, Failure> {
         let reassigned = self.assignments.reassign([&monitor], &[], now);
         let object = format!("monitor {}", monitor.id);
-        let mut changes = vec![
-            Change::PutMonitor(Box::new(monitor.clone())),
-            audit::entry(by, action, &object, monitor.spec.name.as_str(), "", now),
-        ];
+        let mut changes = vec![Change::PutMonitor(Box::new(monitor.clone()))];
+        let name = monitor.spec.name.as_str();
+        changes.extend(actions.iter().map(|action| audit::entry(by, action, &object, name, "", now)));
         changes.extend(reassigned.changes.iter().cloned());
         let names = (former.map(|former| &former.spec.name), &monitor.spec.name);
         let renamed = self.follow_rename(by, names, &mut changes, now);

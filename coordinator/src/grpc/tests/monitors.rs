@@ -58,6 +58,7 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
         update_mask: Some(prost_types::FieldMask {
             paths: vec!["spec.interval".to_owned()],
         }),
+        ..Default::default()
     };
     let changed = monitors
         .update_monitor(change.clone())
@@ -323,6 +324,7 @@ async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
             spec: Some(spec.clone()),
             ..Default::default()
         }),
+        ..Default::default()
     };
     let made = monitors.create_monitor(request).await.unwrap().into_inner();
     let regions = made.state.unwrap().regions;
@@ -363,6 +365,7 @@ async fn a_region_that_may_not_reach_the_target_says_so_in_place_of_a_vote() {
             spec: Some(api("https://example.com")),
             ..Default::default()
         }),
+        ..Default::default()
     };
     let made = monitors.create_monitor(request).await.unwrap().into_inner();
     let reject = Reject {
@@ -413,6 +416,7 @@ async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
                 .map(|field| format!("spec.http.{field}"))
                 .collect(),
         }),
+        ..Default::default()
     };
     admin
         .create_monitor(create("api", spec("https://example.com/")))
