@@ -26,9 +26,15 @@ pub(crate) async fn list(
     // Skip in steps, so that a large `skip` does not load the whole history at once.
     while skip > 0 {
         let step = skip.min(page::SIZE_MAX);
-        let skipped = ctx.incidents_behind(monitor, place, request.open_only, step).await?;
+        let skipped = ctx
+            .incidents_behind(monitor, place, request.open_only, step)
+            .await?;
         place = skipped.last().map(|last| IncidentPlace::of(last)).or(place);
-        skip = if skipped.len() == step { skip - step } else { 0 };
+        skip = if skipped.len() == step {
+            skip - step
+        } else {
+            0
+        };
     }
     let found = ctx
         .incidents_behind(monitor, place, request.open_only, size + 1)

@@ -88,7 +88,9 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
         Ok(draft)
     };
     let edit = has_edit.then_some(edit);
-    let monitor = ctx.change_monitor(&id, version, edit, request.paused).await?;
+    let monitor = ctx
+        .change_monitor(&id, version, edit, request.paused)
+        .await?;
     let mut response = after_change(ctx, Some(&stored), &monitor).await;
     if let Ok(moved) = moved.try_recv() {
         add_warning(&mut response.advice, &moved.warning());

@@ -140,8 +140,10 @@ impl Handle {
         draft: MonitorDraft,
         paused: bool,
     ) -> Result<Arc<Monitor>, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.create_monitor(&by, draft, paused).await }))
-            .await
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.create_monitor(&by, draft, paused).await })
+        })
+        .await
     }
 
     /// Changes a monitor to what `edit` makes of it. With an `etag` only if nobody saved it
@@ -156,7 +158,8 @@ impl Handle {
         etag: Option<u64>,
         edit: impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static,
     ) -> Result<Arc<Monitor>, CommandError> {
-        self.change_monitor(by, reference, etag, Some(edit), None).await
+        self.change_monitor(by, reference, etag, Some(edit), None)
+            .await
     }
 
     /// Edits a monitor and pauses or resumes it in one commit. Without an edit, the stored settings
@@ -171,7 +174,11 @@ impl Handle {
     ) -> Result<Arc<Monitor>, CommandError> {
         let reference = reference.to_owned();
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.update_monitor(&by, &reference, etag, edit, paused).await })
+            Box::pin(async move {
+                fleet
+                    .update_monitor(&by, &reference, etag, edit, paused)
+                    .await
+            })
         })
         .await
     }
@@ -187,7 +194,8 @@ impl Handle {
         paused: bool,
     ) -> Result<Arc<Monitor>, CommandError> {
         let no_edit = None::<fn(&MonitorSpec) -> Result<MonitorDraft, Problems>>;
-        self.change_monitor(by, reference, None, no_edit, Some(paused)).await
+        self.change_monitor(by, reference, None, no_edit, Some(paused))
+            .await
     }
 
     /// Removes a monitor; what is open closes.

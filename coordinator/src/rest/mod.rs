@@ -25,6 +25,7 @@ use crate::api::{ApiError, Gateway, Reply, Viewer};
 mod body;
 mod error;
 mod hints;
+mod hosted;
 mod keys;
 mod openapi;
 mod operation;
@@ -38,6 +39,7 @@ mod tests;
 
 use body::BodyReader;
 use error::Failure;
+use hosted::Hosted;
 use operation::Operation;
 use request::{Encoded, Input};
 use routes::{PREFIX, Verb};
@@ -111,8 +113,12 @@ impl Server {
             let limit = operation.method.request_max();
             (input.body, _permit) = self.bodies.read(body, limit).await?;
         }
-        match call(operation, viewer, input).await {
-            Ok(reply) => response::write(operation, reply).await,
+        let hosted = Hosted::rewrite(operation, &viewer, &mut input);
+        match call(operation, viewer, input, &hosted).await {
+            Ok(reply) => response::write(operation, reply, hosted.paging.as_ref()).await,
+            Err(ApiError::Invalid(problems)) => {
+                Err(ApiError::from(hosted.rename(&problems)).into())
+            }
             Err(error @ ApiError::Exists { .. }) => {
                 let message = error.to_string();
                 let key = keys::of_name(operation);
@@ -145,12 +151,13 @@ async fn call(
     operation: &'static Operation,
     viewer: Viewer,
     input: Input,
+    hosted: &Hosted,
 ) -> Result<Reply, ApiError> {
     let Encoded {
         request,
         mut problems,
         is_empty_patch,
-    } = input.encode(operation);
+    } = hosted.complete(operation, input.encode(operation));
     if is_empty_patch {
         // An empty field mask would replace the whole resource.
         problems.or(())?;

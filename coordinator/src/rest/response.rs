@@ -9,6 +9,7 @@ use http::header::CONTENT_TYPE;
 use vigilmon_proto::json::{Hook, Malformed};
 
 use super::error::Failure;
+use super::hosted::{self, Paging};
 use super::operation::Operation;
 use super::routes::Output;
 use super::stream::{events, file, with_keep_alive};
@@ -17,16 +18,17 @@ use crate::api::{ApiError, Reply, Streaming};
 pub(super) async fn write(
     operation: &'static Operation,
     reply: Reply,
+    paging: Option<&Paging>,
 ) -> Result<Response, Failure> {
-    let hooks: &'static [Hook] = &[];
+    let hooks = hosted::hooks(operation.rpc);
     let body = match (reply, operation.output) {
-        (Reply::Message(message), _) => envelope(operation, &message, hooks)?.into(),
+        (Reply::Message(message), _) => envelope(operation, &message, hooks, paging)?.into(),
         (Reply::Stream(stream), Output::Events) => return Ok(events(stream)),
         (Reply::Stream(stream), Output::File) => return Ok(file(stream)),
         (Reply::Stream(stream), Output::Merged) => {
             // Concatenating protobuf messages merges them.
             let parts: Vec<Bytes> = stream.messages.try_collect().await?;
-            envelope(operation, &parts.concat(), hooks)?.into()
+            envelope(operation, &parts.concat(), hooks, None)?.into()
         }
         (Reply::Stream(stream), _) => array(operation, stream, hooks),
     };
@@ -34,7 +36,12 @@ pub(super) async fn write(
     Ok((operation.status, headers, body).into_response())
 }
 
-fn envelope(operation: &Operation, message: &[u8], hooks: &[Hook]) -> Result<Vec<u8>, ApiError> {
+fn envelope(
+    operation: &Operation,
+    message: &[u8],
+    hooks: &[Hook],
+    paging: Option<&Paging>,
+) -> Result<Vec<u8>, ApiError> {
     let output = operation.rpc.output;
     let mut out = Vec::with_capacity(64 + message.len() * 3);
     out.extend(br#"{"data":"#);
@@ -42,7 +49,10 @@ fn envelope(operation: &Operation, message: &[u8], hooks: &[Hook]) -> Result<Vec
         Some(list) => {
             let data = output.write_field(list, message, hooks, &mut out);
             out.extend(br#","meta":"#);
-            data.and_then(|()| output.write_except(list, message, hooks, &mut out))
+            match paging {
+                Some(paging) => data.map(|()| out.extend(paging.meta(output, message).bytes())),
+                None => data.and_then(|()| output.write_except(list, message, hooks, &mut out)),
+            }
         }
         None => output.write(message, hooks, &mut out),
     }

@@ -99,10 +99,10 @@ pub(super) static ROUTES: &[Route] = {
     use Output::{Collected, Events, File, List, Merged};
     use Verb::{Delete, Get, Patch, Post};
     &[
-    route(Get,    "/monitors", "MonitorService/ListMonitors", "listMonitors"),
-    route(Post,   "/monitors", "MonitorService/CreateMonitor", "createMonitor"),
+    route(Get,    "/monitors", "MonitorService/ListMonitors", "listMonitors").without(&["skip"]),
+    route(Post,   "/monitors", "MonitorService/CreateMonitor", "createMonitor").without(&["paused"]),
     route(Get,    "/monitors/{ref}", "MonitorService/GetMonitor", "getMonitor"),
-    route(Patch,  "/monitors/{ref}", "MonitorService/UpdateMonitor", "updateMonitor"),
+    route(Patch,  "/monitors/{ref}", "MonitorService/UpdateMonitor", "updateMonitor").without(&["paused"]),
     route(Delete, "/monitors/{ref}", "MonitorService/DeleteMonitor", "deleteMonitor"),
     route(Post,   "/monitors/{ref}/pause", "MonitorService/Pause", "pauseMonitor"),
     route(Post,   "/monitors/{ref}/resume", "MonitorService/Resume", "resumeMonitor"),
@@ -110,7 +110,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Get,    "/monitors/{ref}/state", "MonitorService/GetState", "getMonitorState"),
     route(Get,    "/monitors/{ref}/results", "ResultService/ListResults", "listResults").ref_is("monitor"),
     route(Get,    "/monitors/{ref}/response-times", "ResultService/GetResponseTimes", "getResponseTimes").ref_is("monitor"),
-    route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_is("monitor"),
+    route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_is("monitor").without(&["skip"]),
     route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_is("monitor"),
     route(Post,   "/checks", "MonitorService/Check", "runCheck").without(&["ref"]).output(Collected),
     route(Get,    "/uptime", "ResultService/GetUptime", "getUptime").output(List),

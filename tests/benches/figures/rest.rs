@@ -43,8 +43,10 @@ pub(crate) fn print() {
         ] {
             let (mut rest, mut grpc) = (Cost::default(), Cost::default());
             for _ in 0..ROUNDS {
-                rest.add(coordinator, async |n| client.rest(call, n).await).await;
-                grpc.add(coordinator, async |n| client.grpc(call, n).await).await;
+                rest.add(coordinator, async |n| client.rest(call, n).await)
+                    .await;
+                grpc.add(coordinator, async |n| client.grpc(call, n).await)
+                    .await;
             }
             let (rest, grpc) = (rest.micros_per_call(), grpc.micros_per_call());
             let ratio = rest / grpc;
@@ -65,7 +67,11 @@ pub(crate) fn print() {
 }
 
 const fn verdict(is_within_limit: bool) -> &'static str {
-    if is_within_limit { "" } else { "   OVER THE LIMIT" }
+    if is_within_limit {
+        ""
+    } else {
+        "   OVER THE LIMIT"
+    }
 }
 
 fn name(number: usize) -> String {
@@ -147,14 +153,20 @@ impl Client {
                     r#ref: name(0),
                     ..Default::default()
                 };
-                monitors.get_monitor(authorised(request, &self.token)).await.map(drop)
+                monitors
+                    .get_monitor(authorised(request, &self.token))
+                    .await
+                    .map(drop)
             }
             Call::List(page_size) => {
                 let request = v1::ListMonitorsRequest {
                     page_size,
                     ..Default::default()
                 };
-                monitors.list_monitors(authorised(request, &self.token)).await.map(drop)
+                monitors
+                    .list_monitors(authorised(request, &self.token))
+                    .await
+                    .map(drop)
             }
             Call::Update => {
                 let spec = v1::MonitorSpec {
@@ -172,7 +184,10 @@ impl Client {
                     }),
                     ..Default::default()
                 };
-                monitors.update_monitor(authorised(request, &self.token)).await.map(drop)
+                monitors
+                    .update_monitor(authorised(request, &self.token))
+                    .await
+                    .map(drop)
             }
         };
         result.expect("the call succeeds");

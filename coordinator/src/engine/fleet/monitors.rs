@@ -128,7 +128,11 @@ impl Fleet {
         let object = format!("monitor {}", monitor.id);
         let mut changes = vec![Change::PutMonitor(Box::new(monitor.clone()))];
         let name = monitor.spec.name.as_str();
-        changes.extend(actions.iter().map(|action| audit::entry(by, action, &object, name, "", now)));
+        changes.extend(
+            actions
+                .iter()
+                .map(|action| audit::entry(by, action, &object, name, "", now)),
+        );
         changes.extend(reassigned.changes.iter().cloned());
         let names = (former.map(|former| &former.spec.name), &monitor.spec.name);
         let renamed = self.follow_rename(by, names, &mut changes, now);
