@@ -137,3 +137,24 @@ pub(super) fn check_etag(given: &str, version: u64, object: Object, reference: &
         reference,
     )?)
 }
+
+/// Fails with the problems of a conversion and those of the validation that followed it. A field that
+/// could not be converted was left out, so the validation's problems with that field are dropped.
+pub(crate) fn combine<T>(
+    mut problems: Problems,
+    validated: Result<T, impl Into<ApiError>>,
+) -> Result<()> {
+    match validated.map_err(Into::into) {
+        Err(ApiError::Invalid(found)) => {
+            let known = problems.clone();
+            for problem in found.as_slice() {
+                if known.as_slice().iter().all(|it| it.field != problem.field) {
+                    problems.extend(problem.clone().into());
+                }
+            }
+        }
+        Err(other) if problems.is_empty() => return Err(other),
+        Ok(_) | Err(_) => {}
+    }
+    Ok(problems.or(())?)
+}

@@ -21,13 +21,13 @@ macro_rules! methods {
 methods! {
     "RouteService/ListRoutes" Viewer route::list;
     "RouteService/GetRoute" Viewer route::get;
-    "RouteService/CreateRoute" Editor route::create;
-    "RouteService/UpdateRoute" Editor route::update;
+    "RouteService/CreateRoute" Editor route::create { validator: Some(handler!(Editor, route::validate_create)) };
+    "RouteService/UpdateRoute" Editor route::update { validator: Some(handler!(Editor, route::validate_update)) };
     "RouteService/DeleteRoute" Editor route::delete;
     "RouteService/Explain" Viewer route::explain;
 
     "SilenceService/ListSilences" Viewer silence::list;
-    "SilenceService/CreateSilence" Editor silence::create;
+    "SilenceService/CreateSilence" Editor silence::create { validator: Some(handler!(Editor, silence::validate_create)) };
     "SilenceService/DeleteSilence" Editor silence::delete;
 
     "StatusPageService/ListStatusPages" Viewer status_page::list;

@@ -57,7 +57,7 @@ mod uptime;
 mod warnings;
 
 pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Viewer};
-pub(crate) use error::{ApiError, Result};
+pub(crate) use error::{ApiError, Result, combine};
 pub(crate) use method::{Method, Reply, Streaming};
 pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
 pub use surroundings::{Coordinators, Enrollment, Surroundings};

@@ -1,16 +1,22 @@
 //! Routes.
 
 use vigilmon_common::id::RouteId;
+use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
 use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::references::WithStoredNames;
 use vigilmon_proto::convert::channel::route_to_wire;
 use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire, updated};
 use vigilmon_proto::v1;
 
 use super::warnings::unrouted_since;
 use super::{Editor, Object, Result, Viewer, error, etag, page};
+
+/// The route that an update replaces, and its expected version.
+type Replaces = (RouteId, Option<u64>);
 
 pub(crate) async fn list(
     ctx: &Viewer,
@@ -31,17 +37,20 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetRouteRequest) -> Result<v1
 }
 
 pub(crate) async fn create(ctx: &Editor, request: v1::CreateRouteRequest) -> Result<v1::Route> {
-    let given = request.route.ok_or_else(|| error::absent("route"))?;
-    save(ctx, draft(given)?, None).await
+    save(ctx, new_draft(ctx, request)?, None).await
+}
+
+pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateRouteRequest) -> Result<()> {
+    new_draft(ctx, request).map(drop)
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<v1::Route> {
-    let given = request.route.ok_or_else(|| error::absent("route"))?;
-    let stored = find(ctx, &request.r#ref)?;
-    let replaces = (stored.id, etag(&given.etag));
-    let mask = request.update_mask.unwrap_or_default().paths;
-    let wanted = updated(&to_wire(ctx, &stored), &given, &mask)?;
-    save(ctx, draft(wanted)?, Some(replaces)).await
+    let (draft, replaces) = edited_draft(ctx, request)?;
+    save(ctx, draft, Some(replaces)).await
+}
+
+pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<()> {
+    edited_draft(ctx, request).map(drop)
 }
 
 pub(crate) async fn delete(
@@ -62,19 +71,7 @@ pub(crate) async fn explain(
     request: v1::ExplainRequest,
 ) -> Result<v1::ExplainResponse> {
     let routing = ctx.routing();
-    // Monitors and heartbeats share one namespace.
-    let (name, explanations, warnings) = match ctx.heartbeat(&request.monitor) {
-        Ok(heartbeat) => {
-            let incidents = explain::explain_heartbeat(&heartbeat, &routing);
-            (heartbeat.spec.name.to_string(), incidents, Vec::new())
-        }
-        Err(_) => {
-            let monitor = ctx.monitor(&request.monitor)?;
-            let warnings = explain::explain_warnings(&monitor, &routing);
-            let incidents = explain::explain(&monitor, &routing);
-            (monitor.spec.name.to_string(), incidents, warnings)
-        }
-    };
+    let (name, explanations, warnings) = explanations(ctx, &request.monitor, &routing)?;
     let to_wire = |all: &[Explanation]| {
         let all = all.iter().map(|one| explanation_to_wire(one, &routing));
         all.collect()
@@ -86,6 +83,23 @@ pub(crate) async fn explain(
     })
 }
 
+/// The name of a monitor or heartbeat, and the routing of its incidents and of its warnings.
+pub(crate) fn explanations(
+    ctx: &Viewer,
+    reference: &str,
+    routing: &Routing,
+) -> Result<(String, Vec<Explanation>, Vec<Explanation>)> {
+    // Monitors and heartbeats share one namespace.
+    if let Ok(heartbeat) = ctx.heartbeat(reference) {
+        let incidents = explain::explain_heartbeat(&heartbeat, routing);
+        return Ok((heartbeat.spec.name.to_string(), incidents, Vec::new()));
+    }
+    let monitor = ctx.monitor(reference)?;
+    let incidents = explain::explain(&monitor, routing);
+    let warnings = explain::explain_warnings(&monitor, routing);
+    Ok((monitor.spec.name.to_string(), incidents, warnings))
+}
+
 /// Finds a route by ID or name.
 pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
     let found = ctx.resources().route(reference).cloned();
@@ -95,7 +109,7 @@ pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
 async fn save(
     ctx: &Editor,
     draft: RouteDraft,
-    replaces: Option<(RouteId, Option<u64>)>,
+    replaces: Option<Replaces>,
 ) -> Result<v1::Route> {
     let before = ctx.configuration();
     let saved = ctx.save_route(draft, replaces).await?;
@@ -105,10 +119,28 @@ async fn save(
     })
 }
 
-fn draft(wire: v1::Route) -> Result<RouteDraft, Problems> {
+fn new_draft(ctx: &Viewer, request: v1::CreateRouteRequest) -> Result<RouteDraft> {
+    let given = request.route.ok_or_else(|| error::absent("route"))?;
+    draft(ctx, given, &[])
+}
+
+fn edited_draft(ctx: &Viewer, request: v1::UpdateRouteRequest) -> Result<(RouteDraft, Replaces)> {
+    let given = request.route.ok_or_else(|| error::absent("route"))?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let wanted = updated(&to_wire(ctx, &stored), &given, &mask)?;
+    error::check_etag(&given.etag, stored.version, Object::Route, stored.name.as_str())?;
+    let draft = draft(ctx, wanted, &stored.monitors)?;
+    Ok((draft, (stored.id, etag(&given.etag))))
+}
+
+/// Converts and validates a route. It may keep the `stored` monitor names even if they were deleted.
+fn draft(ctx: &Viewer, wire: v1::Route, stored: &[Name]) -> Result<RouteDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
-    problems.or(draft)
+    let names = &*ctx.resources();
+    error::combine(problems, draft.check(&WithStoredNames { names, stored }))?;
+    Ok(draft)
 }
 
 fn to_wire(ctx: &Viewer, route: &Route) -> v1::Route {

@@ -1,5 +1,6 @@
 //! Silences, quiet hours and maintenance.
 
+use vigilmon_common::id::SilenceId;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::silence::Silence;
 use vigilmon_proto::convert::silence::{draft_from_wire, silence_to_wire};
@@ -22,6 +23,12 @@ pub(crate) async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> R
         matches_nothing: !matches,
         ..wire
     })
+}
+
+pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<()> {
+    let (draft, unsaved) = (draft_from_wire(request)?, SilenceId::from_bytes([0; 16]));
+    draft.check(&*ctx.resources(), unsaved, &ctx.name(), ctx.now())?;
+    Ok(())
 }
 
 pub(crate) async fn list(
