@@ -32,8 +32,8 @@ methods! {
 
     "StatusPageService/ListStatusPages" Viewer status_page::list;
     "StatusPageService/GetStatusPage" Viewer status_page::get;
-    "StatusPageService/CreateStatusPage" Editor status_page::create;
-    "StatusPageService/UpdateStatusPage" Editor status_page::update;
+    "StatusPageService/CreateStatusPage" Editor status_page::create { validator: Some(handler!(Editor, status_page::validate_create)) };
+    "StatusPageService/UpdateStatusPage" Editor status_page::update { validator: Some(handler!(Editor, status_page::validate_update)) };
     "StatusPageService/DeleteStatusPage" Editor status_page::delete;
     "StatusPageService/CreatePost" Editor status_page::create_post;
     "StatusPageService/DeletePost" Editor status_page::delete_post;

@@ -1,7 +1,7 @@
 //! Status pages.
 
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft};
 use vigilmon_proto::convert::status_page::{
     draft_from_wire, post_status, post_to_wire, status_page_to_wire, updated,
 };
@@ -42,35 +42,36 @@ pub(crate) async fn create(
     ctx: &Editor,
     request: v1::CreateStatusPageRequest,
 ) -> Result<v1::StatusPage> {
-    let given = request.status_page;
-    let draft = draft(given.ok_or_else(|| error::absent("status_page"))?)?;
-    let made = ctx.save_status_page(draft, None).await?;
+    let made = ctx.save_status_page(new_draft(ctx, request)?, None).await?;
     Ok(to_wire(ctx, &made))
+}
+
+pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<()> {
+    new_draft(ctx, request).map(drop)
 }
 
 pub(crate) async fn update(
     ctx: &Editor,
     request: v1::UpdateStatusPageRequest,
 ) -> Result<v1::StatusPage> {
-    let given = request.status_page;
-    let given = given.ok_or_else(|| error::absent("status_page"))?;
-    let paths = request.update_mask.unwrap_or_default().paths;
-    let wanted = etag(&given.etag);
+    let wanted = request.status_page.as_ref().and_then(|it| etag(&it.etag));
     let mut tries = EDIT_TRIES;
     loop {
         let stored = ctx.status_page(&request.r#ref)?;
         // The fields outside the mask must still have the values that were read.
         let version = wanted.unwrap_or(stored.page.version);
         let over = Some((stored.page.id, Some(version)));
-        let before = to_wire(ctx, &stored.page);
-        let draft = draft(updated(&before, &given, &paths)?)?;
-        let saved = ctx.save_status_page(draft, over);
+        let saved = ctx.save_status_page(edited_draft(ctx, &stored.page, &request)?, over);
         tries -= 1;
         match saved.await {
             Err(ApiError::Conflict { .. }) if wanted.is_none() && tries > 0 => {}
             saved => return Ok(to_wire(ctx, &saved?)),
         }
     }
+}
+
+pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Result<()> {
+    edited_draft(ctx, &ctx.status_page(&request.r#ref)?.page, &request).map(drop)
 }
 
 pub(crate) async fn delete(
@@ -103,7 +104,7 @@ pub(crate) async fn delete_post(
     Ok(v1::DeletePostResponse {})
 }
 
-fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
+pub(crate) fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
     let directory = ctx.resources();
     v1::StatusPage {
         url: page.url(ctx.public_url()),
@@ -111,8 +112,31 @@ fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
     }
 }
 
-fn draft(wire: v1::StatusPage) -> Result<StatusPageDraft, Problems> {
+fn new_draft(ctx: &Viewer, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
+    let given = request.status_page;
+    draft(ctx, given.ok_or_else(|| error::absent("status_page"))?)
+}
+
+fn edited_draft(
+    ctx: &Viewer,
+    stored: &StatusPage,
+    request: &v1::UpdateStatusPageRequest,
+) -> Result<StatusPageDraft> {
+    let given = request.status_page.as_ref();
+    let given = given.ok_or_else(|| error::absent("status_page"))?;
+    let mask = request.update_mask.clone().unwrap_or_default().paths;
+    draft(ctx, updated(&to_wire(ctx, stored), given, &mask)?)
+}
+
+/// Converts and validates a status page.
+fn draft(ctx: &Viewer, wire: v1::StatusPage) -> Result<StatusPageDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
-    problems.or(draft)
+    let directory = ctx.resources();
+    let known = Known {
+        watched: &|reference| directory.find_watched(reference),
+        public_url: ctx.public_url(),
+    };
+    error::combine(problems, draft.check(&known))?;
+    Ok(draft)
 }
