@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use vigilmon_common::heartbeat::{Heartbeat, HeartbeatSpec, View, slug};
+use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, View, slug};
 use vigilmon_common::id::MonitorId;
-use vigilmon_proto::convert::heartbeat::{draft_from_wire, edited, heartbeat_to_wire};
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::heartbeat::{draft_noting, edited, heartbeat_to_wire};
 use vigilmon_proto::convert::span;
 use vigilmon_proto::v1;
 
@@ -52,16 +53,17 @@ pub(crate) async fn create(
     ctx: &Editor,
     request: v1::CreateHeartbeatRequest,
 ) -> Result<v1::Heartbeat> {
-    let given = request
-        .heartbeat
-        .ok_or_else(|| error::absent("heartbeat"))?;
-    let draft = draft_from_wire(&given.name, &given.spec.unwrap_or_default())?;
+    let draft = new_draft(ctx, request)?;
     let (secret, token) = token::for_pings(ctx.secret_key());
     let heartbeat = ctx.create_heartbeat(draft, token).await?;
     Ok(v1::Heartbeat {
         ping_url: ping::url_for(ctx, &secret),
         ..after_change(ctx, None, &heartbeat).await
     })
+}
+
+pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateHeartbeatRequest) -> Result<()> {
+    new_draft(ctx, request).map(drop)
 }
 
 pub(crate) async fn update(
@@ -82,6 +84,15 @@ pub(crate) async fn update(
         wire.former_slug = former;
     }
     Ok(wire)
+}
+
+pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateHeartbeatRequest) -> Result<()> {
+    let given = request.heartbeat.ok_or_else(|| error::absent("heartbeat"))?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let draft = edited(&stored.spec, &given, &mask)?;
+    ctx.resources().check_heartbeat(&draft, Some(&stored))?;
+    Ok(())
 }
 
 pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteHeartbeatRequest) -> Result<()> {
@@ -131,6 +142,15 @@ pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Heartbeat>> {
             Ok(_) => ApiError::from(error).or_hint("this is a monitor: use `vigilmon monitor`"),
             Err(_) => error.into(),
         })
+}
+
+/// Converts and validates a new heartbeat.
+fn new_draft(ctx: &Viewer, request: v1::CreateHeartbeatRequest) -> Result<HeartbeatDraft> {
+    let given = request.heartbeat.ok_or_else(|| error::absent("heartbeat"))?;
+    let mut problems = Problems::none();
+    let draft = draft_noting(&given.name, &given.spec.unwrap_or_default(), &mut problems);
+    error::combine(problems, ctx.resources().check_heartbeat(&draft, None))?;
+    Ok(draft)
 }
 
 async fn set_paused(ctx: &Editor, reference: &str, paused: bool) -> Result<v1::Heartbeat> {

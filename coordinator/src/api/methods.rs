@@ -69,8 +69,8 @@ methods! {
 
     "HeartbeatService/ListHeartbeats" Viewer heartbeat::list;
     "HeartbeatService/GetHeartbeat" Viewer heartbeat::get;
-    "HeartbeatService/CreateHeartbeat" Editor heartbeat::create;
-    "HeartbeatService/UpdateHeartbeat" Editor heartbeat::update;
+    "HeartbeatService/CreateHeartbeat" Editor heartbeat::create { validator: Some(handler!(Editor, heartbeat::validate_create)) };
+    "HeartbeatService/UpdateHeartbeat" Editor heartbeat::update { validator: Some(handler!(Editor, heartbeat::validate_update)) };
     "HeartbeatService/DeleteHeartbeat" Editor heartbeat::delete;
     "HeartbeatService/Pause" Editor heartbeat::pause;
     "HeartbeatService/Resume" Editor heartbeat::resume;

@@ -2,12 +2,13 @@
 //!
 //! Anyone who knows a ping URL can report success, so only editors can view URLs and the key.
 
-use vigilmon_common::heartbeat::{PINGS_KEPT, marks};
+use vigilmon_common::heartbeat::{Heartbeat, PINGS_KEPT, marks};
 use vigilmon_proto::convert::heartbeat::ping_to_wire;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
 use super::{Editor, Object, Result, Viewer, error, heartbeat, page};
+use crate::secret::{OpenError, SecretKey};
 use crate::token;
 
 pub(crate) async fn list(
@@ -42,16 +43,14 @@ pub(crate) async fn body(ctx: &Viewer, request: v1::GetPingBodyRequest) -> Resul
 
 pub(crate) async fn url(ctx: &Editor, request: v1::GetPingUrlRequest) -> Result<v1::PingUrl> {
     let heartbeat = heartbeat::find(ctx, &request.r#ref)?;
-    let current = heartbeat.tokens.iter().find(|token| token.until.is_none());
-    let sealed = current.map_or(&[][..], |token| &token.sealed);
-    let secret = ctx.secret_key().unseal_text(sealed).map_err(|cause| {
+    let url = current_url(ctx, &heartbeat).map_err(|cause| {
         let hint = "pings are still accepted; run `vigilmon heartbeat rotate` to create a new URL";
         error::rejected(format!("the ping URL cannot be shown: {cause}"), hint)
     })?;
     let now = ctx.now();
     let mut valid = heartbeat.tokens.iter().filter(|token| token.is_good(now));
     Ok(v1::PingUrl {
-        url: url_for(ctx, &secret),
+        url,
         former_until_time: valid.find_map(|token| token.until).map(timestamp),
     })
 }
@@ -77,6 +76,17 @@ pub(crate) async fn rotate_key(ctx: &Editor, _: v1::RotatePingKeyRequest) -> Res
     let (secret, record) = token::project_key(ctx.secret_key());
     ctx.set_ping_key(record).await?;
     Ok(key_to_wire(ctx, &secret))
+}
+
+pub(crate) fn current_url(ctx: &Editor, heartbeat: &Heartbeat) -> Result<String, OpenError> {
+    url_below(ctx.public_url(), ctx.secret_key(), heartbeat)
+}
+
+/// The current ping URL of a heartbeat. `base` has no trailing slash.
+pub(crate) fn url_below(base: &str, key: &SecretKey, heartbeat: &Heartbeat) -> Result<String, OpenError> {
+    let current = heartbeat.tokens.iter().find(|token| token.until.is_none());
+    let token = key.unseal_text(current.map_or(&[], |token| &token.sealed))?;
+    Ok(format!("{base}/ping/{}", *token))
 }
 
 pub(super) fn url_for(ctx: &Editor, token: &str) -> String {

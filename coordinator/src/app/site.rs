@@ -14,7 +14,7 @@ use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use crate::api::access::ack::AckAccess;
 use crate::api::access::demo::DemoAccess;
 use crate::api::access::health::HealthAccess;
-use crate::api::{Api, Gateway, Surroundings};
+use crate::api::{Api, Gateway, Surroundings, ping};
 use crate::channels::Checker;
 use crate::demo::DemoSite;
 use crate::demo::inbox::Inbox;
@@ -107,22 +107,10 @@ impl Demo {
     /// # Errors
     /// The key cannot decrypt the heartbeat's token.
     pub fn ping_url(&self, heartbeat: &Heartbeat) -> Result<String, OpenError> {
-        ping_url(&format!("http://{}", self.http), &self.key, heartbeat)
+        ping::url_below(&format!("http://{}", self.http), &self.key, heartbeat)
     }
 
     pub(crate) fn access(&self) -> DemoAccess {
         self.engine.clone().into()
     }
-}
-
-/// The current ping URL of a heartbeat below `base`.
-pub(crate) fn ping_url(
-    base: &str,
-    key: &SecretKey,
-    heartbeat: &Heartbeat,
-) -> Result<String, OpenError> {
-    let mut tokens = heartbeat.tokens.iter();
-    let present = tokens.find(|token| token.until.is_none());
-    let token = key.unseal_text(present.map_or(&[], |token| &token.sealed))?;
-    Ok(format!("{}/ping/{}", base.trim_end_matches('/'), *token))
 }

@@ -21,7 +21,6 @@ use vigilmon_common::public_url::BasePath;
 use crate::api::Gateway;
 use crate::api::access::health::HealthAccess;
 pub use crate::app::site::Site;
-use crate::app::site::ping_url;
 use crate::token;
 
 pub mod demo;

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use vigilmon_common::heartbeat::{Heartbeat, slug};
+use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, slug, slug_taken};
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::name::{Name, composed};
+use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::time::Time;
 
 use super::{Directory, by_reference};
@@ -183,6 +185,38 @@ impl Directory {
     #[must_use]
     pub const fn ping_key(&self) -> Option<&PingKeyRecord> {
         self.heartbeats.key.as_ref()
+    }
+
+    /// Validates a draft against the existing channels and slugs.
+    pub(crate) fn check_heartbeat(
+        &self,
+        draft: &HeartbeatDraft,
+        former: Option<&Heartbeat>,
+    ) -> Result<HeartbeatSpec, Problems> {
+        let channels = self.channel_names();
+        let checked = draft.check(&Known {
+            channels: Some(&channels),
+            ..Known::default()
+        });
+        let Some(taken) = self.slug_problem(draft, former) else {
+            return checked;
+        };
+        let mut problems = checked.err().unwrap_or_default();
+        problems.extend(taken.into());
+        Err(problems)
+    }
+
+    /// A slug must be unique, but existing duplicates may keep theirs. A duplicate name is reported
+    /// as a conflict instead.
+    fn slug_problem(&self, draft: &HeartbeatDraft, former: Option<&Heartbeat>) -> Option<Problem> {
+        let name = Name::parse(draft.name.as_deref()?).ok()?;
+        let wanted = slug(name.as_str());
+        if former.is_some_and(|former| slug(former.spec.name.as_str()) == wanted) {
+            return None;
+        }
+        let other = self.with_slug(&wanted, former.map(|former| former.id))?;
+        let other = &other.spec.name;
+        (*other != name).then(|| slug_taken(name.as_str(), other.as_str()))
     }
 
     pub(crate) fn put_heartbeat(&mut self, heartbeat: Arc<Heartbeat>) {

@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 use vigilmon_common::heartbeat::{
-    Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken, slug, slug_taken,
+    Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken,
 };
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::name::Name;
-use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -31,7 +30,7 @@ impl Fleet {
         draft: HeartbeatDraft,
         token: PingToken,
     ) -> Result<Arc<Heartbeat>, Failure> {
-        let spec = self.check_heartbeat(&draft, None)?;
+        let spec = self.directory.read().check_heartbeat(&draft, None)?;
         self.refuse_taken(&spec.name, None)?;
         let by_slug = self.directory.read().created_by_slug();
         if *by == Actor::slug_ping() && by_slug >= CREATED_BY_SLUG_MAX {
@@ -59,7 +58,8 @@ impl Fleet {
         edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send,
     ) -> Result<Arc<Heartbeat>, Failure> {
         let former = self.find_heartbeat(reference, etag)?;
-        let spec = self.check_heartbeat(&edit(&former.spec)?, Some(&former))?;
+        let draft = edit(&former.spec)?;
+        let spec = self.directory.read().check_heartbeat(&draft, Some(&former))?;
         self.refuse_taken(&spec.name, Some(former.id))?;
         if spec == former.spec {
             return Ok(former);
@@ -189,38 +189,6 @@ impl Fleet {
         }
         self.changed();
         Ok(heartbeat)
-    }
-
-    fn check_heartbeat(
-        &self,
-        draft: &HeartbeatDraft,
-        former: Option<&Heartbeat>,
-    ) -> Result<HeartbeatSpec, Problems> {
-        let channels = self.directory.read().channel_names();
-        let checked = draft.check(&Known {
-            channels: Some(&channels),
-            ..Known::default()
-        });
-        let Some(taken) = self.slug_problem(draft, former) else {
-            return checked;
-        };
-        let mut problems = checked.err().unwrap_or_default();
-        problems.extend(taken.into());
-        Err(problems)
-    }
-
-    /// A slug leads to one heartbeat. Two that have the same from before keep it; of the very name
-    /// of another [`Self::refuse_taken`] says more.
-    fn slug_problem(&self, draft: &HeartbeatDraft, former: Option<&Heartbeat>) -> Option<Problem> {
-        let name = Name::parse(draft.name.as_deref()?).ok()?;
-        let wanted = slug(name.as_str());
-        if former.is_some_and(|former| slug(former.spec.name.as_str()) == wanted) {
-            return None;
-        }
-        let directory = self.directory.read();
-        let other = directory.with_slug(&wanted, former.map(|former| former.id))?;
-        let other = &other.spec.name;
-        (*other != name).then(|| slug_taken(name.as_str(), other.as_str()))
     }
 
     /// Monitors and heartbeats share one name space.

@@ -23,7 +23,7 @@ use super::silences::Silences;
 use super::uptime::{self, Figure};
 use super::{Frame, Pages, Wanted, no, schedule};
 use crate::engine::{CommandError, Handle};
-use crate::http::ping_url;
+use crate::api::ping::url_below as ping_url;
 use crate::secret::OpenError;
 use crate::web_sessions::SignedIn;
 
@@ -134,7 +134,7 @@ pub(super) async fn page(
     };
     let now = engine.clock().now();
     let secret = frame.may_act.then(|| {
-        let url = ping_url(site.public_url.as_str(), &site.key, &heartbeat);
+        let url = ping_url(pages.gateway.public_url(), &site.key, &heartbeat);
         url.map(|url| Secret::of(url, &heartbeat))
     });
     let read = match Read::of(engine, &heartbeat, listed).await {
