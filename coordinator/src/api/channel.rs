@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
@@ -32,69 +34,34 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetChannelRequest) -> Result<
 }
 
 pub(crate) async fn create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<v1::Channel> {
-    let given = request.channel.ok_or_else(|| error::absent("channel"))?;
-    let mut problems = Problems::none();
-    let name = name(&given.name, &mut problems);
-    let time_zone = Some(Zone::parse(&given.time_zone, &mut problems));
-    let sealed = ctx
-        .channel_checker()
-        .seal_waiting(given.kind, None, &mut problems)
-        .await?;
-    let (Some(name), Some((kind, made_secret)), true) = (name, sealed, problems.is_empty()) else {
-        return Err(problems.into());
+    let change = Change::create(ctx, request).await?;
+    let (Some(name), Some(kind)) = (change.name, change.kind) else {
+        return Err(error::absent("channel"));
     };
-    let fallback = Some(given.fallback).filter(|fallback| !fallback.is_empty());
-    let channel = ctx
-        .create_channel(
-            name,
-            kind,
-            ChannelOptions {
-                fallback,
-                time_zone,
-            },
-        )
-        .await?;
-    Ok(show_once(to_wire(ctx, &channel), made_secret))
+    let channel = ctx.create_channel(name, kind, change.options).await?;
+    Ok(show_once(to_wire(ctx, &channel), change.generated_secret))
+}
+
+pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<()> {
+    Change::create(ctx, request).await.map(drop)
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v1::Channel> {
-    let given = request.channel.ok_or_else(|| error::absent("channel"))?;
-    let stored = find(ctx, &request.r#ref)?;
-    let paths = request.update_mask.unwrap_or_default().paths;
-    let wanted = Wanted::of(&given, &paths)?;
-    let mut problems = Problems::none();
-    let new_name = wanted
-        .name
-        .then(|| name(&given.name, &mut problems))
-        .flatten();
-    let time_zone = wanted
-        .time_zone
-        .then(|| Zone::parse(&given.time_zone, &mut problems));
-    let sealed = if wanted.kind {
-        let checker = ctx.channel_checker();
-        let sealed = checker.seal_waiting(given.kind, Some(stored.kind.clone()), &mut problems);
-        sealed.await?
-    } else {
-        None
-    };
-    problems.or(())?;
-    let (kind, made) = sealed.unzip();
-    let fallback = wanted.fallback.then_some(given.fallback);
-    let options = ChannelOptions {
-        fallback,
-        time_zone,
-    };
-    let (id, etag) = (stored.id.to_string(), etag(&given.etag));
+    let version = request.channel.as_ref().and_then(|it| etag(&it.etag));
+    let (stored, change) = Change::update(ctx, request).await?;
+    let id = stored.id.to_string();
     let channel = ctx
-        .update_channel(&id, new_name, kind, options, etag)
+        .update_channel(&id, change.name, change.kind, change.options, version)
         .await?;
     // The response has no field for warnings.
-    let open = ctx.incidents(true);
-    let open = open.iter().map(Arc::as_ref);
-    if let Some(reason) = stored.stranded_alerts_warning(&channel.kind, open) {
+    if let Some(reason) = stranded_alerts_warning(ctx, &stored, &channel) {
         tracing::warn!(channel = %channel.name, reason, "channel change leaves alerts open");
     }
-    Ok(show_once(to_wire(ctx, &channel), made.flatten()))
+    Ok(show_once(to_wire(ctx, &channel), change.generated_secret))
+}
+
+pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<()> {
+    Change::update(ctx, request).await.map(drop)
 }
 
 pub(crate) async fn delete(
@@ -125,7 +92,73 @@ pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Channel> {
     found.ok_or_else(|| error::not_found(Object::Channel, reference))
 }
 
-/// What an update changes.
+/// A warning if a change leaves alerts open at the channel's previous destination.
+pub(crate) fn stranded_alerts_warning(ctx: &Viewer, before: &Channel, after: &Channel) -> Option<String> {
+    let open = ctx.incidents(true);
+    before.stranded_alerts_warning(&after.kind, open.iter().map(Arc::as_ref))
+}
+
+/// The validated fields of a request, with secrets encrypted. Absent fields stay unchanged.
+struct Change {
+    name: Option<Name>,
+    kind: Option<ChannelKind>,
+    options: ChannelOptions,
+    generated_secret: Option<String>,
+}
+
+impl Change {
+    async fn create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<Self> {
+        let given = request.channel.ok_or_else(|| error::absent("channel"))?;
+        let wanted = Wanted {
+            name: true,
+            kind: true,
+            fallback: !given.fallback.is_empty(),
+            time_zone: true,
+        };
+        Self::validate(ctx, given, wanted, None).await
+    }
+
+    /// Also returns the stored channel.
+    async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<(Channel, Self)> {
+        let given = request.channel.ok_or_else(|| error::absent("channel"))?;
+        let stored = find(ctx, &request.r#ref)?;
+        let wanted = Wanted::of(&given, &request.update_mask.unwrap_or_default().paths)?;
+        let change = Self::validate(ctx, given, wanted, Some(&stored)).await?;
+        Ok((stored, change))
+    }
+
+    async fn validate(
+        ctx: &Editor,
+        given: v1::Channel,
+        wanted: Wanted,
+        stored: Option<&Channel>,
+    ) -> Result<Self> {
+        let mut problems = Problems::none();
+        let name = wanted.name.then(|| name(&given.name, &mut problems));
+        let time_zone = wanted
+            .time_zone
+            .then(|| Zone::parse(&given.time_zone, &mut problems));
+        let sealed = if wanted.kind {
+            let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
+            checker.seal_waiting(given.kind, kept, &mut problems).await?
+        } else {
+            None
+        };
+        let fallback = wanted.fallback.then_some(given.fallback);
+        let id = stored.map_or(ChannelId::from_bytes([0; 16]), |it| it.id);
+        let reference = fallback.as_deref().filter(|it| !it.is_empty());
+        error::combine(problems, ctx.resources().find_fallback(id, reference))?;
+        let (kind, generated_secret) = sealed.unzip();
+        Ok(Self {
+            name: name.flatten(),
+            kind,
+            options: ChannelOptions { fallback, time_zone },
+            generated_secret: generated_secret.flatten(),
+        })
+    }
+}
+
+/// The fields that a request sets.
 struct Wanted {
     name: bool,
     kind: bool,

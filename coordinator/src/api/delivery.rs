@@ -40,7 +40,7 @@ pub(crate) async fn list(
     let place = page::token(&request.page_token, read_place)?;
     let channel = &channel::find(ctx, &request.r#ref)?;
     let waiting = match place {
-        None => ctx.pending_deliveries(channel).await?,
+        None => pending(ctx, channel).await?,
         Some(_) => Vec::new(),
     };
     let before = place.unwrap_or(DeliveryPlace::END);
@@ -50,32 +50,47 @@ pub(crate) async fn list(
     Ok(v1::ListDeliveriesResponse {
         deliveries,
         next_page_token,
-        waiting: waiting.iter().filter_map(|one| listed(ctx, one)).collect(),
+        waiting: waiting.iter().map(waiting_to_wire).collect(),
     })
+}
+
+/// The notifications that a channel is still to receive.
+pub(crate) async fn pending(ctx: &Viewer, channel: &Channel) -> Result<Vec<Waiting>> {
+    let outbox = ctx.pending_deliveries(channel).await?.into_iter();
+    Ok(outbox.filter_map(|one| listed(ctx, one)).collect())
 }
 
 /// A reminder has no message yet to name its monitor, and stays in the outbox until it is due
 /// even after its incident has ended.
-fn listed(ctx: &Viewer, waiting: &Waiting) -> Option<v1::Delivery> {
-    let (row, mut delivery) = (&waiting.row, waiting_to_wire(waiting));
+fn listed(ctx: &Viewer, mut waiting: Waiting) -> Option<Waiting> {
+    let row = &waiting.row;
     if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (row.purpose, &row.subject)
         && row.is_waiting()
     {
         let incident = ctx.incident(*id).ok().filter(|it| it.is_open())?;
         if let Subject::Monitor(monitor) = &incident.subject {
-            delivery.subject = format!("{}: {}", delivery.subject, monitor.name);
+            waiting.subject = format!("{}: {}", waiting.subject, monitor.name);
         }
     }
-    Some(delivery)
+    Some(waiting)
 }
 
 pub(crate) async fn test(
     ctx: &Editor,
     request: v1::TestChannelRequest,
 ) -> Result<v1::TestChannelResponse> {
+    test_within(ctx, request, FIRST_WITHIN).await
+}
+
+/// Sends a test notification, and waits up to `timeout` for its first attempt.
+pub(crate) async fn test_within(
+    ctx: &Editor,
+    request: v1::TestChannelRequest,
+    timeout: Duration,
+) -> Result<v1::TestChannelResponse> {
     let channel = channel::find(ctx, &request.r#ref)?;
     let key = ctx.test_channel(&channel.id.to_string()).await?;
-    let first = first_attempt(ctx, &channel, |one| one.key == key).await?;
+    let first = first_attempt(ctx, &channel, timeout, |one| one.key == key).await?;
     Ok(v1::TestChannelResponse {
         delivered: first.delivered,
         detail: first.detail,
@@ -97,7 +112,7 @@ pub(crate) async fn resend(
     let key = record.key.clone();
     refuse_waiting(ctx, channel, &key).await?;
     let row = ctx.resend_delivery(&channel.id.to_string(), record).await?;
-    let first = first_attempt(ctx, channel, |one| one.row == row).await?;
+    let first = first_attempt(ctx, channel, FIRST_WITHIN, |one| one.row == row).await?;
     Ok(v1::ResendDeliveryResponse {
         delivered: first.delivered,
         detail: first.detail,
@@ -106,10 +121,11 @@ pub(crate) async fn resend(
     })
 }
 
-/// Waits for the first attempt at a message, as long as a caller may be kept waiting.
+/// Waits up to `timeout` for the first attempt to deliver a notification.
 async fn first_attempt(
     ctx: &Viewer,
     channel: &Channel,
+    timeout: Duration,
     is_it: impl Fn(&DeliveryRecord) -> bool,
 ) -> Result<First> {
     let attempt = async {
@@ -121,7 +137,7 @@ async fn first_attempt(
             }
         }
     };
-    let attempt = match tokio::time::timeout(FIRST_WITHIN, attempt).await {
+    let attempt = match tokio::time::timeout(timeout, attempt).await {
         Ok(attempt) => Some(attempt?),
         // It may have been told while a look took its time.
         Err(_) => newest(ctx, channel, &is_it).await?,

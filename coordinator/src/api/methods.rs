@@ -83,8 +83,8 @@ methods! {
 
     "ChannelService/ListChannels" Viewer channel::list;
     "ChannelService/GetChannel" Viewer channel::get;
-    "ChannelService/CreateChannel" Editor channel::create;
-    "ChannelService/UpdateChannel" Editor channel::update;
+    "ChannelService/CreateChannel" Editor channel::create { validator: Some(handler!(Editor, channel::validate_create)) };
+    "ChannelService/UpdateChannel" Editor channel::update { validator: Some(handler!(Editor, channel::validate_update)) };
     "ChannelService/DeleteChannel" Editor channel::delete;
     "ChannelService/ListDeliveries" Viewer delivery::list;
     "ChannelService/Test" Editor delivery::test;

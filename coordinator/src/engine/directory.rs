@@ -12,9 +12,10 @@ use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, SessionId, Sil
 use vigilmon_common::incident::{AgentEvidence, Incident, Standing};
 use vigilmon_common::monitor::{self, Kind, Monitor};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::notify::channel::{Channel, Route, check_fallback};
 use vigilmon_common::notify::route::RouteNames;
 use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::references::{self, Edit, Referrers, Updates};
 use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
@@ -185,6 +186,28 @@ impl Directory {
     #[must_use]
     pub const fn channels(&self) -> &BTreeMap<ChannelId, Channel> {
         &self.channels
+    }
+
+    /// Resolves a channel's fallback, which must exist and must not form a cycle.
+    pub(crate) fn find_fallback(
+        &self,
+        channel: ChannelId,
+        wanted: Option<&str>,
+    ) -> Result<Option<ChannelId>, Problems> {
+        let Some(reference) = wanted else {
+            return Ok(None);
+        };
+        let Some(found) = self.channel(reference) else {
+            let mut problems = Problems::none();
+            problems.add_dangling(
+                "fallback",
+                format!("channel `{reference}` does not exist"),
+                "add it first with `vigilmon channel add`",
+            );
+            return Err(problems);
+        };
+        check_fallback(channel, found.id, self.channels())?;
+        Ok(Some(found.id))
     }
 
     /// Ids of channels by name.

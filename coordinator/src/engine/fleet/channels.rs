@@ -6,12 +6,11 @@ use vigilmon_common::fleet::system::cause_key;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, check_fallback};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -55,7 +54,7 @@ impl Fleet {
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
         let id = ChannelId::new(at, random);
-        let fallback = self.fallback(id, options.fallback.as_deref())?;
+        let fallback = self.directory.read().find_fallback(id, options.fallback.as_deref())?;
         let channel = Channel {
             id,
             name,
@@ -93,7 +92,7 @@ impl Fleet {
         }
         if let Some(fallback) = options.fallback {
             let wanted = Some(fallback.as_str()).filter(|f| !f.is_empty());
-            channel.fallback = self.fallback(channel.id, wanted)?;
+            channel.fallback = self.directory.read().find_fallback(channel.id, wanted)?;
         }
         channel.disabled = None;
         channel.version += 1;
@@ -273,27 +272,5 @@ impl Fleet {
             });
         }
         Ok(())
-    }
-
-    fn fallback(
-        &self,
-        channel: ChannelId,
-        wanted: Option<&str>,
-    ) -> Result<Option<ChannelId>, Problems> {
-        let Some(reference) = wanted else {
-            return Ok(None);
-        };
-        let directory = self.directory.read();
-        let Some(found) = directory.channel(reference) else {
-            let mut problems = Problems::none();
-            problems.add_dangling(
-                "fallback",
-                format!("channel `{reference}` does not exist"),
-                "add it first with `vigilmon channel add`",
-            );
-            return Err(problems);
-        };
-        check_fallback(channel, found.id, directory.channels())?;
-        Ok(Some(found.id))
     }
 }
