@@ -93,7 +93,11 @@ pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Channel> {
 }
 
 /// A warning if a change leaves alerts open at the channel's previous destination.
-pub(crate) fn stranded_alerts_warning(ctx: &Viewer, before: &Channel, after: &Channel) -> Option<String> {
+pub(crate) fn stranded_alerts_warning(
+    ctx: &Viewer,
+    before: &Channel,
+    after: &Channel,
+) -> Option<String> {
     let open = ctx.incidents(true);
     before.stranded_alerts_warning(&after.kind, open.iter().map(Arc::as_ref))
 }
@@ -140,7 +144,9 @@ impl Change {
             .then(|| Zone::parse(&given.time_zone, &mut problems));
         let sealed = if wanted.kind {
             let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
-            checker.seal_waiting(given.kind, kept, &mut problems).await?
+            checker
+                .seal_waiting(given.kind, kept, &mut problems)
+                .await?
         } else {
             None
         };
@@ -152,7 +158,10 @@ impl Change {
         Ok(Self {
             name: name.flatten(),
             kind,
-            options: ChannelOptions { fallback, time_zone },
+            options: ChannelOptions {
+                fallback,
+                time_zone,
+            },
             generated_secret: generated_secret.flatten(),
         })
     }

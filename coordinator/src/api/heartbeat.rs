@@ -62,7 +62,10 @@ pub(crate) async fn create(
     })
 }
 
-pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateHeartbeatRequest) -> Result<()> {
+pub(crate) async fn validate_create(
+    ctx: &Editor,
+    request: v1::CreateHeartbeatRequest,
+) -> Result<()> {
     new_draft(ctx, request).map(drop)
 }
 
@@ -86,8 +89,13 @@ pub(crate) async fn update(
     Ok(wire)
 }
 
-pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateHeartbeatRequest) -> Result<()> {
-    let given = request.heartbeat.ok_or_else(|| error::absent("heartbeat"))?;
+pub(crate) async fn validate_update(
+    ctx: &Editor,
+    request: v1::UpdateHeartbeatRequest,
+) -> Result<()> {
+    let given = request
+        .heartbeat
+        .ok_or_else(|| error::absent("heartbeat"))?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let draft = edited(&stored.spec, &given, &mask)?;
@@ -146,7 +154,9 @@ pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Heartbeat>> {
 
 /// Converts and validates a new heartbeat.
 fn new_draft(ctx: &Viewer, request: v1::CreateHeartbeatRequest) -> Result<HeartbeatDraft> {
-    let given = request.heartbeat.ok_or_else(|| error::absent("heartbeat"))?;
+    let given = request
+        .heartbeat
+        .ok_or_else(|| error::absent("heartbeat"))?;
     let mut problems = Problems::none();
     let draft = draft_noting(&given.name, &given.spec.unwrap_or_default(), &mut problems);
     error::combine(problems, ctx.resources().check_heartbeat(&draft, None))?;

@@ -55,8 +55,8 @@ methods! {
 
     "MonitorService/ListMonitors" Viewer monitor::list;
     "MonitorService/GetMonitor" Viewer monitor::get;
-    "MonitorService/CreateMonitor" Editor monitor::create;
-    "MonitorService/UpdateMonitor" Editor monitor::update;
+    "MonitorService/CreateMonitor" Editor monitor::create { validator: Some(handler!(Editor, monitor::validate_create)) };
+    "MonitorService/UpdateMonitor" Editor monitor::update { validator: Some(handler!(Editor, monitor::validate_update)) };
     "MonitorService/DeleteMonitor" Editor monitor::delete;
     "MonitorService/Pause" Editor monitor::pause;
     "MonitorService/Resume" Editor monitor::resume;

@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use futures_util::StreamExt;
+use futures_util::stream::BoxStream;
 use tokio::sync::oneshot;
 use tokio_stream::wrappers::ReceiverStream;
 use vigilmon_common::decide::View;
 use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::{Monitor, MonitorSpec};
+use vigilmon_common::monitor::{Monitor, MonitorDraft, MonitorSpec, MovedSecrets};
+use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::monitor::{
-    draft_from_wire, edited, edited_masked, monitor_to_wire, state_to_wire,
+    draft_over, edited, edited_masked, monitor_to_wire, state_to_wire,
 };
 use vigilmon_proto::convert::outcome::outcome_to_wire;
 use vigilmon_proto::convert::spec::moved_secrets;
@@ -23,7 +25,7 @@ use super::{ApiError, Editor, RequiredRole, Result, Streaming, Viewer, error, et
 use crate::engine::{CheckRow, CheckTarget};
 
 /// The name under which an unsaved monitor is checked.
-const UNSTORED: &str = "check";
+pub(crate) const UNSTORED: &str = "check";
 
 pub(crate) async fn list(
     ctx: &Viewer,
@@ -60,11 +62,35 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetMonitorRequest) -> Result<
 }
 
 pub(crate) async fn create(ctx: &Editor, request: v1::CreateMonitorRequest) -> Result<v1::Monitor> {
+    create_from(ctx, request, None).await
+}
+
+/// Like [`create`], but each `…` stands for the corresponding secret of `source`.
+pub(crate) async fn create_from(
+    ctx: &Editor,
+    request: v1::CreateMonitorRequest,
+    source: Option<&Monitor>,
+) -> Result<v1::Monitor> {
     let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
-    let spec = given.spec.unwrap_or_default();
-    let draft = draft_from_wire(&given.name, &spec)?;
+    let draft = draft(ctx, &given.name, &given.spec.unwrap_or_default(), source)?;
     let monitor = ctx.add_monitor(draft, request.paused).await?;
     Ok(after_change(ctx, None, &monitor).await)
+}
+
+pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateMonitorRequest) -> Result<()> {
+    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    validate_from(ctx, &given.name, &given.spec.unwrap_or_default(), None)
+}
+
+/// Validates a complete monitor in which each `…` stands for the corresponding secret of `source`.
+pub(crate) fn validate_from(
+    ctx: &Editor,
+    name: &str,
+    spec: &v1::MonitorSpec,
+    source: Option<&Monitor>,
+) -> Result<()> {
+    ctx.check_draft(&draft(ctx, name, spec, source)?)?;
+    Ok(())
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<v1::Monitor> {
@@ -77,8 +103,8 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
     let (report_moved, mut moved) = oneshot::channel();
     // Checked inside the edit, so that a concurrent update cannot add a secret unnoticed.
     let edit = move |stored: &MonitorSpec| {
-        let draft = edited(stored, &given, &mask)?;
-        if let Some(moved) = moved_secrets(stored, &edited_masked(stored, &given, &mask), &draft) {
+        let (draft, moved) = edited_draft(stored, &given, &mask)?;
+        if let Some(moved) = moved {
             if !is_admin {
                 return Err(moved.problems());
             }
@@ -96,6 +122,16 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
         add_warning(&mut response.advice, &moved.warning());
     }
     Ok(response)
+}
+
+pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<()> {
+    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let (draft, moved) = edited_draft(&stored.spec, &given, &mask)?;
+    let moved = moved.filter(|_| !ctx.has_role(RequiredRole::Admin));
+    let problems = moved.map(|moved| moved.problems()).unwrap_or_default();
+    error::combine(problems, ctx.check_draft(&draft))
 }
 
 pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteMonitorRequest) -> Result<()> {
@@ -116,22 +152,63 @@ pub(crate) async fn check(
     ctx: &Editor,
     request: v1::CheckMonitorRequest,
 ) -> Result<Streaming<v1::CheckRow>> {
+    let rows = check_from(ctx, request, None)?;
+    Ok(Streaming::new(rows.map(|row| row_to_wire(&row))))
+}
+
+/// Starts an on-demand check. In an inline specification, each `…` stands for the corresponding secret
+/// of `source`.
+pub(crate) fn check_from(
+    ctx: &Editor,
+    request: v1::CheckMonitorRequest,
+    source: Option<&Monitor>,
+) -> Result<BoxStream<'static, CheckRow>> {
     let target = match request.target.ok_or_else(|| error::absent("target"))? {
         v1::check_monitor_request::Target::Ref(reference) => CheckTarget::Monitor(reference),
         v1::check_monitor_request::Target::Spec(spec) => {
-            let draft = draft_from_wire(UNSTORED, &spec)?;
-            CheckTarget::Inline(Box::new(draft))
+            CheckTarget::Inline(Box::new(draft(ctx, UNSTORED, &spec, source)?))
         }
     };
     let (count, rows) = ctx.check(target)?;
-    let rows = ReceiverStream::new(rows).take(count);
-    Ok(Streaming::new(rows.map(|row| row_to_wire(&row))))
+    Ok(ReceiverStream::new(rows).take(count).boxed())
 }
 
 pub(crate) async fn state(ctx: &Viewer, request: v1::GetStateRequest) -> Result<v1::MonitorState> {
     let monitor = find(ctx, &request.r#ref)?;
     let view = ctx.view(monitor.id).await?;
     Ok(state_to_wire(monitor.id, &monitor.spec, &view))
+}
+
+/// Converts a complete monitor. Not even an admin may send the secrets of `source` to another
+/// destination, because the check would run before any warning is seen.
+fn draft(
+    ctx: &Editor,
+    name: &str,
+    spec: &v1::MonitorSpec,
+    source: Option<&Monitor>,
+) -> Result<MonitorDraft> {
+    let source = source.map(|source| &source.spec);
+    let mut problems = Problems::none();
+    let draft = draft_over(name, spec, source, &mut problems);
+    if let Some(moved) = source.and_then(|source| moved_secrets(source, spec, &draft)) {
+        problems.extend(moved.problems());
+    }
+    // Otherwise the engine validates the draft, including the address policy.
+    if !problems.is_empty() {
+        error::combine(problems, ctx.check_draft(&draft))?;
+    }
+    Ok(draft)
+}
+
+/// Applies an update, and finds the stored secrets that it would send to another destination.
+fn edited_draft(
+    stored: &MonitorSpec,
+    given: &v1::Monitor,
+    mask: &[String],
+) -> Result<(MonitorDraft, Option<MovedSecrets>), Problems> {
+    let draft = edited(stored, given, mask)?;
+    let moved = moved_secrets(stored, &edited_masked(stored, given, mask), &draft);
+    Ok((draft, moved))
 }
 
 fn to_wire(ctx: &Viewer, monitor: &Monitor, view: Option<&View>) -> v1::Monitor {

@@ -83,7 +83,11 @@ pub(crate) fn current_url(ctx: &Editor, heartbeat: &Heartbeat) -> Result<String,
 }
 
 /// The current ping URL of a heartbeat. `base` has no trailing slash.
-pub(crate) fn url_below(base: &str, key: &SecretKey, heartbeat: &Heartbeat) -> Result<String, OpenError> {
+pub(crate) fn url_below(
+    base: &str,
+    key: &SecretKey,
+    heartbeat: &Heartbeat,
+) -> Result<String, OpenError> {
     let current = heartbeat.tokens.iter().find(|token| token.until.is_none());
     let token = key.unseal_text(current.map_or(&[], |token| &token.sealed))?;
     Ok(format!("{base}/ping/{}", *token))

@@ -106,11 +106,7 @@ pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
     found.ok_or_else(|| error::not_found(Object::Route, reference))
 }
 
-async fn save(
-    ctx: &Editor,
-    draft: RouteDraft,
-    replaces: Option<Replaces>,
-) -> Result<v1::Route> {
+async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Result<v1::Route> {
     let before = ctx.configuration();
     let saved = ctx.save_route(draft, replaces).await?;
     Ok(v1::Route {
@@ -129,7 +125,12 @@ fn edited_draft(ctx: &Viewer, request: v1::UpdateRouteRequest) -> Result<(RouteD
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let wanted = updated(&to_wire(ctx, &stored), &given, &mask)?;
-    error::check_etag(&given.etag, stored.version, Object::Route, stored.name.as_str())?;
+    error::check_etag(
+        &given.etag,
+        stored.version,
+        Object::Route,
+        stored.name.as_str(),
+    )?;
     let draft = draft(ctx, wanted, &stored.monitors)?;
     Ok((draft, (stored.id, etag(&given.etag))))
 }

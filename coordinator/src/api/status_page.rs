@@ -46,7 +46,10 @@ pub(crate) async fn create(
     Ok(to_wire(ctx, &made))
 }
 
-pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<()> {
+pub(crate) async fn validate_create(
+    ctx: &Editor,
+    request: v1::CreateStatusPageRequest,
+) -> Result<()> {
     new_draft(ctx, request).map(drop)
 }
 
@@ -70,7 +73,10 @@ pub(crate) async fn update(
     }
 }
 
-pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Result<()> {
+pub(crate) async fn validate_update(
+    ctx: &Editor,
+    request: v1::UpdateStatusPageRequest,
+) -> Result<()> {
     edited_draft(ctx, &ctx.status_page(&request.r#ref)?.page, &request).map(drop)
 }
 

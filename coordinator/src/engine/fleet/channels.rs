@@ -54,7 +54,10 @@ impl Fleet {
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
         let id = ChannelId::new(at, random);
-        let fallback = self.directory.read().find_fallback(id, options.fallback.as_deref())?;
+        let fallback = self
+            .directory
+            .read()
+            .find_fallback(id, options.fallback.as_deref())?;
         let channel = Channel {
             id,
             name,

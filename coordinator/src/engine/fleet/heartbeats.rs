@@ -4,9 +4,7 @@
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
-use vigilmon_common::heartbeat::{
-    Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken,
-};
+use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
@@ -59,7 +57,10 @@ impl Fleet {
     ) -> Result<Arc<Heartbeat>, Failure> {
         let former = self.find_heartbeat(reference, etag)?;
         let draft = edit(&former.spec)?;
-        let spec = self.directory.read().check_heartbeat(&draft, Some(&former))?;
+        let spec = self
+            .directory
+            .read()
+            .check_heartbeat(&draft, Some(&former))?;
         self.refuse_taken(&spec.name, Some(former.id))?;
         if spec == former.spec {
             return Ok(former);

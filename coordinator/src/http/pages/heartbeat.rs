@@ -22,8 +22,8 @@ use super::phases::Bars;
 use super::silences::Silences;
 use super::uptime::{self, Figure};
 use super::{Frame, Pages, Wanted, no, schedule};
-use crate::engine::{CommandError, Handle};
 use crate::api::ping::url_below as ping_url;
+use crate::engine::{CommandError, Handle};
 use crate::secret::OpenError;
 use crate::web_sessions::SignedIn;
 
