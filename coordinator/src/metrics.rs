@@ -4,6 +4,9 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
+use axum::http::HeaderMap;
+use axum::http::header::{ACCEPT, CONTENT_TYPE, VARY};
+use axum::response::{IntoResponse, Response};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -12,6 +15,7 @@ use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
+use vigilmon_common::exposition::Format;
 use vigilmon_runtime::clock::Stopwatch;
 
 use crate::store::DeliveryResult;
@@ -279,7 +283,16 @@ fn of_process(http: &HttpMetrics, leads: bool) -> Registry {
     registry
 }
 
-fn render(registry: &Registry) -> String {
+/// Responds with the metrics in the format that the request headers select.
+pub(crate) fn metrics_page(request: &HeaderMap, open_metrics: String) -> Response {
+    let accept = request.get_all(ACCEPT).iter();
+    let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
+    let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
+    (headers, format.convert(open_metrics)).into_response()
+}
+
+/// Encodes a registry as OpenMetrics.
+pub(crate) fn render(registry: &Registry) -> String {
     let mut text = String::new();
     // Writing to a string does not fail.
     let _ = encode(&mut text, registry);

@@ -181,7 +181,7 @@ impl Dispatcher {
                 .await
                 .into_response(),
             (_, "/metrics") => {
-                crate::http::metrics_page(request.headers(), self.0.counters.render_standby())
+                crate::metrics::metrics_page(request.headers(), self.0.counters.render_standby())
             }
             (_, path) => self
                 .health(path)

@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::header::{ACCEPT, CONTENT_TYPE, HOST, VARY};
+use axum::http::header::HOST;
 use axum::http::{HeaderMap, HeaderName, StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use url::Url;
-use vigilmon_common::exposition::Format;
 use vigilmon_common::public_url::BasePath;
 
+use crate::metrics::metrics_page;
 use crate::api::Gateway;
 use crate::api::access::health::HealthAccess;
 pub use crate::app::site::Site;
@@ -211,14 +211,6 @@ pub(crate) fn readiness_page(missing: &[String]) -> Response {
     }
     let body = serde_json::json!({ "status": "not_ready", "missing": missing });
     (StatusCode::SERVICE_UNAVAILABLE, axum::Json(body)).into_response()
-}
-
-/// Responds with the metrics in the format that the request headers select.
-pub(crate) fn metrics_page(request: &HeaderMap, open_metrics: String) -> Response {
-    let accept = request.get_all(ACCEPT).iter();
-    let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
-    let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
-    (headers, format.convert(open_metrics)).into_response()
 }
 
 async fn metrics(

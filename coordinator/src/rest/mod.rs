@@ -28,6 +28,7 @@ mod hints;
 mod hosted;
 mod keys;
 mod openapi;
+mod metrics;
 mod operation;
 mod request;
 mod response;
@@ -42,7 +43,7 @@ use error::Failure;
 use hosted::Hosted;
 use operation::Operation;
 use request::{Encoded, Input};
-use routes::{PREFIX, Verb};
+use routes::{Output, PREFIX, Verb};
 
 /// The time allowed until a response starts. It is longer than the slowest call, a channel test, and
 /// shorter than the time after which the server closes a silent connection.
@@ -108,6 +109,9 @@ impl Server {
         operation.method.authorize(&viewer)?;
 
         let mut input = Input::new(operation, path, &head);
+        if operation.output == Output::Metrics {
+            return metrics::respond(viewer, input.encode(operation), &head.headers).await;
+        }
         let mut _permit = None;
         if operation.route.verb != Verb::Get {
             let limit = operation.method.request_max();

@@ -40,6 +40,8 @@ pub(super) enum Output {
     File,
     /// Server-sent events.
     Events,
+    /// Prometheus metrics of the monitors and heartbeats that match the request.
+    Metrics,
 }
 
 /// A row of the table.
@@ -96,7 +98,7 @@ const fn route(
 
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = {
-    use Output::{Collected, Events, File, List, Merged};
+    use Output::{Collected, Events, File, List, Merged, Metrics};
     use Verb::{Delete, Get, Patch, Post};
     &[
     route(Get,    "/monitors", "MonitorService/ListMonitors", "listMonitors").without(&["skip"]),
@@ -190,6 +192,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Get,    "/config/preview-removal/{id}", "ConfigService/PreviewRemoval", "previewRemoval"),
 
     route(Get,    "/events", "EventService/Watch", "watchEvents").output(Events),
+    route(Get,    "/metrics", "MonitorService/ListMonitors", "getMetrics").without(&["page_size", "page_token", "skip", "statuses"]).output(Metrics),
     route(Get,    "/audit", "AuditService/ListAuditEntries", "listAuditEntries"),
     route(Get,    "/doctor", "AdminService/Diagnose", "diagnose"),
     route(Get,    "/backup", "AdminService/Backup", "downloadBackup").output(File),

@@ -7,6 +7,7 @@ use vigilmon_tests::up::{Options, Up};
 mod access;
 mod bad_input;
 mod hosted;
+mod metrics;
 mod resources;
 mod streams;
 
