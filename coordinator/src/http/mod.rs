@@ -17,10 +17,10 @@ use axum::routing::get;
 use url::Url;
 use vigilmon_common::public_url::BasePath;
 
-use crate::metrics::metrics_page;
 use crate::api::Gateway;
 use crate::api::access::health::HealthAccess;
 pub use crate::app::site::Site;
+use crate::metrics::metrics_page;
 use crate::token;
 
 pub mod demo;

@@ -68,14 +68,20 @@ pub(super) async fn respond(
     let mut next = Some(String::new());
     while let Some(token) = next {
         let page = monitors(MONITORS_MAX, token).await?;
-        let states = page.monitors.into_iter().map(|it| Some((it.name, it.state?)));
+        let states = page
+            .monitors
+            .into_iter()
+            .map(|it| Some((it.name, it.state?)));
         series.monitors.extend(states.flatten());
         next = Some(page.next_page_token).filter(|token| !token.is_empty());
     }
     let mut next = Some(String::new());
     while let Some(token) = next {
         let page = heartbeats(MONITORS_MAX, token).await?;
-        let states = page.heartbeats.into_iter().map(|it| Some((it.name, it.state?)));
+        let states = page
+            .heartbeats
+            .into_iter()
+            .map(|it| Some((it.name, it.state?)));
         series.heartbeats.extend(states.flatten());
         next = Some(page.next_page_token).filter(|token| !token.is_empty());
     }

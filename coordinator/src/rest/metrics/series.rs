@@ -79,9 +79,11 @@ impl Series {
             HeartbeatStatus::ALL
                 .map(|status| (name, status.as_str(), state.status() == status.into()))
         });
-        monitors.chain(heartbeats).map(|(name, status, is_current)| {
-            (name.as_str(), Some(("status", status)), is_current.into())
-        })
+        monitors
+            .chain(heartbeats)
+            .map(|(name, status, is_current)| {
+                (name.as_str(), Some(("status", status)), is_current.into())
+            })
     }
 
     fn active_monitors(&self) -> impl Iterator<Item = &(String, v1::MonitorState)> {

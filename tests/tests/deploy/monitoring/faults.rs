@@ -1,7 +1,6 @@
 //! One Prometheus server scrapes three installations, in which every fault then occurs.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -17,7 +16,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
 use super::prometheus::Prometheus;
-use super::{dashboard, rules};
+use super::{apply, dashboard, rules};
 
 /// Each alert, with the installation whose fault must fire it. No other may fire.
 const ALERTS: [(&str, &str); 9] = [
@@ -63,7 +62,7 @@ fn healthy_daemons_fill_the_dashboard_and_faults_fire_every_alert() {
     prometheus.wait_for_data("count(up == 1) == 6");
     prometheus.wait_for_data(r#"sum(vigilmon_region_agents{state="connected"}) == 7"#);
     prometheus.wait_for_data(&format!("vigilmon_agent_monitors == {SINGLE_MONITORS}"));
-    dashboard::assert_every_query_returns_data(&prometheus, "uptime");
+    dashboard::assert_daemon_queries_return_data(&prometheus, "uptime");
     prometheus.wait_for_alerts(&[]);
 
     replicated.lose_agents();
@@ -243,12 +242,4 @@ fn with_metrics(options: Options, port: u16) -> Options {
 fn monitors(count: usize, url: &str, every: &str) -> Vec<Value> {
     let monitor = |n| json!({"name": format!("site-{n}"), "http": {"url": url}, "every": every});
     (0..count).map(monitor).collect()
-}
-
-fn apply(coordinator: &Up, configuration: &Value) {
-    let file = coordinator.folder().join("vigilmon.yaml");
-    fs::write(&file, configuration.to_string()).unwrap();
-    coordinator
-        .cli()
-        .ok(&["apply", "-f", file.to_str().unwrap()]);
 }

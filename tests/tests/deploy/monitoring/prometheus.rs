@@ -1,6 +1,6 @@
 //! A Prometheus server that evaluates the shipped rules with shorter durations.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use reqwest::Url;
@@ -23,7 +23,6 @@ pub(super) type Job<'a> = (&'a str, &'a str, &'a [u16]);
 
 impl Prometheus {
     pub(super) fn start(jobs: &[Job<'_>]) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-prometheus-").unwrap();
         let scrape_config = |(index, (job, cluster, ports)): (usize, &Job<'_>)| {
             let targets = ports.iter().map(|port| format!("127.0.0.1:{port}"));
             json!({
@@ -39,9 +38,19 @@ impl Prometheus {
             "rule_files": ["alerts.yml"],
             "scrape_configs": jobs.iter().enumerate().map(scrape_config).collect::<Vec<_>>(),
         });
+        Self::start_with_files(&[
+            ("prometheus.yml", &config.to_string()),
+            ("alerts.yml", &shorten(&rules::text())),
+        ])
+    }
+
+    /// The files must include `prometheus.yml`.
+    pub(super) fn start_with_files(files: &[(&str, &str)]) -> Self {
+        let directory = TempDir::with_prefix("vigilmon-prometheus-").unwrap();
         let path = |name| directory.path().join(name);
-        fs::write(path("prometheus.yml"), config.to_string()).unwrap();
-        fs::write(path("alerts.yml"), shorten(&rules::text())).unwrap();
+        for (name, text) in files {
+            fs::write(path(*name), text).unwrap();
+        }
         let port = ports::free();
         let process = Plan::new("prometheus")
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
@@ -78,6 +87,24 @@ impl Prometheus {
             let samples = data["result"].as_array().unwrap();
             samples.iter().any(|sample| sample["value"][1] != "NaN")
         });
+    }
+
+    /// The result of an instant query, by `MONITOR` or `MONITOR/REGION`. No key may repeat. Waits
+    /// while the result is empty, as it is after a scrape that timed out.
+    #[track_caller]
+    pub(super) fn by_monitor(&self, query: &str) -> BTreeMap<String, f64> {
+        let data = wait::until(&format!("data from {query}"), TIMEOUT, || {
+            let data = self.api("query", &[("query", query)]);
+            data["result"][0].is_object().then_some(data)
+        });
+        let mut values = BTreeMap::new();
+        for sample in data["result"].as_array().unwrap() {
+            let labels = ["monitor", "region"].map(|label| sample["metric"][label].as_str());
+            let key = labels.into_iter().flatten().collect::<Vec<_>>().join("/");
+            let value = sample["value"][1].as_str().unwrap().parse().unwrap();
+            assert_eq!(values.insert(key, value), None, "{query}: {data}");
+        }
+        values
     }
 
     pub(super) fn label_values(&self, selector: &str, label: &str) -> Vec<String> {

@@ -8,9 +8,7 @@ use tempfile::TempDir;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::{docs, programs};
 
-use super::shipped;
-
-const PAGE: &str = "operations/self-monitoring.md";
+use super::{PAGE, shipped};
 
 pub(super) fn text() -> String {
     fs::read_to_string(shipped("alerts.yml")).unwrap()
@@ -61,7 +59,10 @@ fn the_documented_prometheus_configuration_loads_the_rules() {
     let rules = directory.path().join("vigilmon-alerts.yml");
     fs::write(rules, text()).unwrap();
     let config = directory.path().join("prometheus.yml");
-    fs::write(&config, docs::blocks(PAGE, "yaml").concat()).unwrap();
+    let mut blocks = docs::blocks(PAGE, "yaml");
+    // The tests in `monitors` run this block, which needs a token.
+    blocks.retain(|block| !block.contains("/api/v1/metrics"));
+    fs::write(&config, blocks.concat()).unwrap();
     let printed = promtool(&["check", "config"], &config);
     assert!(printed.contains("1 rule files found"), "{printed}");
 }

@@ -44,7 +44,10 @@ fn statuses(rest: &Rest, query: &str) -> Vec<String> {
 
 #[test]
 fn a_viewer_selects_series_by_label_and_the_format_by_accept() {
-    let (web, prod) = (json!({"team": "web"}), json!({"team": "web", "env": "prod"}));
+    let (web, prod) = (
+        json!({"team": "web"}),
+        json!({"team": "web", "env": "prod"}),
+    );
     let (_up, rest) = start(
         vec![monitor("blog", &web), monitor("shop", &prod)],
         vec![heartbeat("backup", &json!({})), heartbeat("sync", &prod)],
@@ -57,7 +60,10 @@ fn a_viewer_selects_series_by_label_and_the_format_by_accept() {
     assert_eq!(both, ["shop unknown", "sync new"]);
     assert!(statuses(&rest, "labels=team=db").is_empty());
 
-    for (accept, has_eof) in [("application/openmetrics-text", true), ("text/plain", false)] {
+    for (accept, has_eof) in [
+        ("application/openmetrics-text", true),
+        ("text/plain", false),
+    ] {
         let response = rest.send("GET", "/metrics", &[("accept", accept)], "");
         let content_type = response.headers["content-type"].to_str().unwrap();
         assert!(content_type.starts_with(accept), "{content_type}");
