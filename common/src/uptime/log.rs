@@ -243,16 +243,15 @@ impl UptimeAt<'_> {
             from,
             to: to.unwrap_or(now),
         });
-        change
-            .or(open)
-            .into_iter()
-            .for_each(|span| unjudged.add(span));
+        let current = change.or(open);
+        current.into_iter().for_each(|span| unjudged.add(span));
         let creation = Span {
             from: created,
             to: created + CREATION_MAX,
         };
         let first = unjudged.within(creation).next();
-        if let Some(first) = first {
+        // In the millisecond of the first status, the current span is still empty.
+        if let Some(first) = first.or(current.filter(|span| span.from < creation.to)) {
             unjudged.add(Span {
                 from: created,
                 to: first.to,

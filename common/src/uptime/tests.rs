@@ -166,6 +166,17 @@ fn the_time_between_creation_and_the_first_status_is_not_observed() {
 }
 
 #[test]
+fn a_new_monitor_has_no_uptime_in_the_millisecond_of_its_first_status() {
+    let mut log = UptimeLog::default();
+    let nothing = HashMap::new();
+    log.marked(&log.marks(&nothing, at(0)), &nothing, at(0));
+    let now = at(7) + Duration::from_millis(2);
+    let span = Span { from: at(0), to: now };
+    let [uptime] = log.at(now).of(ID, at(7), Judged::NotSince(now), [span]);
+    assert_eq!(uptime.uptime(), None);
+}
+
+#[test]
 fn thousands_that_are_paused_are_marked_once() {
     let id = |n: u16| {
         let mut bytes = [0; 16];
