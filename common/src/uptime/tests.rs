@@ -171,7 +171,10 @@ fn a_new_monitor_has_no_uptime_in_the_millisecond_of_its_first_status() {
     let nothing = HashMap::new();
     log.marked(&log.marks(&nothing, at(0)), &nothing, at(0));
     let now = at(7) + Duration::from_millis(2);
-    let span = Span { from: at(0), to: now };
+    let span = Span {
+        from: at(0),
+        to: now,
+    };
     let [uptime] = log.at(now).of(ID, at(7), Judged::NotSince(now), [span]);
     assert_eq!(uptime.uptime(), None);
 }

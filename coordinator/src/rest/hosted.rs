@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::json::View;
+use vigilmon_proto::json::{Message, View};
 
 use super::operation::Operation;
 use super::request::{Encoded, Input};
@@ -70,4 +70,8 @@ impl Hosted {
     pub(super) fn rename(&self, problems: &Problems) -> Problems {
         self.keys.rename(problems)
     }
+}
+
+fn message(name: &str) -> Message {
+    Message::find(name).expect("the API defines this message")
 }

@@ -30,9 +30,9 @@ impl Message {
         read_object(self, value, Path::Root, problems)
     }
 
-    /// Reports a top-level key or query parameter that this message does not have.
-    pub fn unknown_key(self, key: &str, problems: &mut Problems) {
-        unknown_key(self, key, Path::Root, problems);
+    /// Reports a top-level key that this message does not have. The suggested keys include `aliases`.
+    pub fn unknown_key(self, key: &str, aliases: &[&str], problems: &mut Problems) {
+        unknown_key(self, key, aliases, Path::Root, problems);
     }
 
     /// The update mask for a PATCH body: the protobuf paths of the keys that are present, even if
@@ -147,13 +147,22 @@ fn report(path: Path<'_>, message: &str, remedy: &str, problems: &mut Problems) 
     }
 }
 
-fn unknown_key(message: Message, key: &str, parent: Path<'_>, problems: &mut Problems) {
+fn unknown_key(
+    message: Message,
+    key: &str,
+    aliases: &[&str],
+    parent: Path<'_>,
+    problems: &mut Problems,
+) {
     if is_full(problems) {
         return;
     }
     let fields = message.fields().iter();
     let names = fields.filter(|field| !field.is_output_only());
-    let names: Vec<&str> = names.map(|field| field.json_name).collect();
+    let names: Vec<&str> = names
+        .map(|field| field.json_name)
+        .chain(aliases.iter().copied())
+        .collect();
     let given = shortened(key).to_lowercase();
     let scores = names
         .iter()
@@ -182,7 +191,7 @@ fn read_object(
             continue;
         }
         let Some(field) = message.fields().iter().find(|field| field.json_name == key) else {
-            unknown_key(message, key, path, problems);
+            unknown_key(message, key, &[], path, problems);
             continue;
         };
         let path = Path::Key(&path, key);

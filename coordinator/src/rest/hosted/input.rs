@@ -8,6 +8,8 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 use vigilmon_common::problem::{Problem, Problems};
 
+use super::message;
+
 /// Keys of responses that are ignored in requests.
 const OUTPUT_ONLY: [&str; 2] = ["current_status", "last_checked_at"];
 const IS_ACTIVE: &str = "is_active";
@@ -142,6 +144,7 @@ impl MonitorKeys {
         problems: &mut Problems,
     ) -> Self {
         body.retain(|key, _| !OUTPUT_ONLY.contains(&key.as_str()));
+        remove_unknown(body, problems);
         let paused = body
             .remove(IS_ACTIVE)
             .and_then(|value| paused(&value, problems));
@@ -202,6 +205,23 @@ impl Alias {
         }
         false
     }
+}
+
+/// Reports unknown keys here, so that the suggestions include the compatibility keys.
+fn remove_unknown(body: &mut Map<String, Value>, problems: &mut Problems) {
+    let monitor = message("Monitor");
+    let aliases: Vec<_> = ALIASES
+        .iter()
+        .map(|alias| alias.key)
+        .chain([IS_ACTIVE])
+        .collect();
+    body.retain(|key, _| {
+        let is_known = monitor.field(key).is_some() || aliases.contains(&key.as_str());
+        if !is_known {
+            monitor.unknown_key(key, &aliases, problems);
+        }
+        is_known
+    });
 }
 
 fn paused(is_active: &Value, problems: &mut Problems) -> Option<bool> {

@@ -4,7 +4,9 @@
 use std::sync::LazyLock;
 
 use vigilmon_common::uptime::LATELY;
-use vigilmon_proto::json::{Field, Hook, Members, Message, Rpc, View};
+use vigilmon_proto::json::{Field, Hook, Members, Rpc, View};
+
+use super::message;
 
 const MONITOR_SPEC: u32 = 5;
 const MONITOR_PAUSED: u32 = 8;
@@ -45,10 +47,6 @@ pub(in crate::rest) fn hooks(rpc: &Rpc) -> &'static [Hook] {
         true => &[],
         false => &*HOOKS,
     }
-}
-
-fn message(name: &str) -> Message {
-    Message::find(name).expect("the API defines this message")
 }
 
 fn monitor(monitor: View<'_>, out: &mut Members<'_>) {

@@ -232,6 +232,12 @@ fn errors_use_the_keys_of_the_request_and_change_nothing() {
     }
     for (name, mut body, key, cause) in [
         ("api", json!({ "url": null }), "url", "missing"),
+        (
+            "api",
+            json!({ "keywords": "ok" }),
+            "keywords",
+            "mean `keyword`",
+        ),
         ("api", json!({ "name": "tcp" }), "name", "already exists"),
         (
             "api",
