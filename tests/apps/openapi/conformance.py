@@ -111,7 +111,8 @@ def call_remaining_operations(api: Api) -> None:
     api.call("listMonitors", page=1)
     api.call("listMonitorIncidents", page=1)
     hosted = {"url": sandbox.CLOSED_PORT, "method": "GET", "expected_status_code": 204, "keyword": "ok"}
-    api.call("createMonitor", {"name": "hosted", "check_interval_seconds": 60, "is_active": False, **hosted})
+    hosted |= {"check_interval_seconds": 60, "regions": ["us-east"], "is_active": False}
+    api.call("createMonitor", {"name": "hosted", **hosted})
     api.call("planConfig", {"configuration": api.call("exportConfig")})
     # These end or remove objects, so their order matters.
     last = ["resolveIncident", "pauseHeartbeat", "resumeHeartbeat", "deletePost", "deleteStatusPage", "deleteSilence"]

@@ -1,5 +1,7 @@
 //! Generates the OpenAPI 3.1 document from the route table, the method table and the descriptors.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, Value, json};
 use vigilmon_common::exposition::Format;
 use vigilmon_proto::json::{Direction, Field, Message, Schemas};
@@ -7,12 +9,10 @@ use vigilmon_proto::json::{Direction, Field, Message, Schemas};
 use super::collections::{COLLECTIONS, Collection};
 use super::{errors, examples, hosted};
 use crate::rest::operation::{Body, Operation};
-use crate::rest::routes::{Output, PREFIX, Verb};
+use crate::rest::routes::{Output, PREFIX, ROUTES, Verb};
 
 /// The extension that holds the role that an operation requires.
 pub(super) const ROLE_KEY: &str = "x-required-role";
-/// The only operation that is not an RPC.
-pub(super) const METRICS_PATH: &str = "/metrics";
 
 const INTRODUCTION: &str = "\
 Every request requires an API token in the header `Authorization: Bearer vtk_…`. Create a token \
@@ -30,7 +30,7 @@ edit the `data` of a response and send it back.";
 /// The document for a coordinator at this public URL.
 pub(super) fn generate(public_url: &str) -> Value {
     let mut schemas = Schemas::default();
-    let mut paths = json!({METRICS_PATH: {"get": metrics()}});
+    let mut paths = json!({});
     for operation in Operation::all() {
         let method = operation.route.verb.as_str().to_ascii_lowercase();
         paths[operation.route.path][method] = describe(operation, &mut schemas);
@@ -60,6 +60,7 @@ pub(super) fn generate(public_url: &str) -> Value {
         },
     });
     hosted::extend(&mut document);
+    rename_rpcs(&mut document, &operation_ids());
     document
 }
 
@@ -81,42 +82,28 @@ fn register(schemas: &mut Schemas, name: &str, schema: Value) -> Value {
 fn describe(operation: &Operation, schemas: &mut Schemas) -> Value {
     let route = operation.route;
     let role = operation.method.role.as_str();
-    let description = without_role(&operation.rpc.description());
-    let mut object = common(
-        route.verb,
-        route.path,
-        route.operation_id,
-        &description,
-        role,
-    );
-    object["parameters"] = parameters(operation, schemas);
+    let mut object = json!({
+        "operationId": route.operation_id,
+        "summary": summary(route.operation_id),
+        "description": format!("{}\n\nRequired role: `{role}`.", description(operation)),
+        "tags": [Collection::of(route.path).name],
+        ROLE_KEY: role,
+        "parameters": parameters(operation, schemas),
+        "responses": errors::of_operation(route.verb),
+    });
     object["responses"][operation.status.as_str()] = response(operation, schemas);
     if let Some(schema) = body_schema(operation, schemas) {
-        let is_required = !matches!(operation.body, Body::Fields(_));
-        let has_required_key = match &operation.body {
+        let is_required = match &operation.body {
             Body::Fields(fields) => fields.iter().any(|field| field.is_required()),
-            _ => false,
+            _ => true,
         };
         let mut content = json_content(&schema);
         if let Some(example) = examples::body(route.operation_id) {
             content["application/json"]["example"] = example;
         }
-        object["requestBody"] =
-            json!({"required": is_required || has_required_key, "content": content});
+        object["requestBody"] = json!({"required": is_required, "content": content});
     }
     object
-}
-
-/// The keys that every operation has.
-fn common(verb: Verb, path: &str, id: &str, description: &str, role: &str) -> Value {
-    json!({
-        "operationId": id,
-        "summary": summary(id),
-        "description": format!("{description}\n\nRequired role: `{role}`."),
-        "tags": [Collection::of(path).name],
-        ROLE_KEY: role,
-        "responses": errors::of_operation(verb),
-    })
 }
 
 /// "Get ping URL" for `getPingUrl`.
@@ -134,12 +121,25 @@ fn capitalized(text: &str) -> String {
     first.to_ascii_uppercase() + rest
 }
 
-/// Removes a final sentence about the role from an RPC's comment, because the method table has it.
-fn without_role(comment: &str) -> String {
-    match comment.rsplit_once(" Requires the ") {
-        Some((before, role)) if role.ends_with(" role.") => before.to_owned(),
-        _ => comment.to_owned(),
-    }
+/// The RPC's comment, unless the route responds with something other than the RPC.
+fn description(operation: &Operation) -> String {
+    let comment = operation.rpc.description();
+    let description = match operation.output {
+        Output::Metrics => {
+            "Returns the status, response time and certificate expiry of each monitor, and the \
+             status and last ping of each heartbeat, for Prometheus to scrape."
+        }
+        Output::Merged => {
+            "Returns the entire configuration. Unless `show_secrets` is set, secrets are returned \
+             as `…`, which `planConfig` and `applyConfig` interpret as the stored value."
+        }
+        // The role comes from the method table instead.
+        _ => match comment.rsplit_once(" Requires the ") {
+            Some((before, role)) if role.ends_with(" role.") => before,
+            _ => &comment,
+        },
+    };
+    description.to_owned()
 }
 
 fn parameters(operation: &Operation, schemas: &mut Schemas) -> Value {
@@ -219,6 +219,7 @@ fn object(
 
 /// The successful response.
 fn response(operation: &Operation, schemas: &mut Schemas) -> Value {
+    const META: &str = "Information about the list as a whole.";
     let output = operation.rpc.output;
     let name = output.name().trim_end_matches("Response");
     let mut envelope = Map::new();
@@ -239,13 +240,21 @@ fn response(operation: &Operation, schemas: &mut Schemas) -> Value {
                 "content": {"text/event-stream": {"schema": {"type": "string"}}},
             });
         }
+        (Output::Metrics, _) => {
+            let formats = [Format::OpenMetrics, Format::Prometheus].map(|format| {
+                let media_type = format.content_type().split(';').next().unwrap_or_default();
+                (media_type.to_owned(), json!({"schema": {"type": "string"}}))
+            });
+            return json!({
+                "description": "The metrics, in the text format that the `Accept` header selects.",
+                "content": Map::from_iter(formats),
+            });
+        }
         (_, Some(list)) => {
             let others = output.fields().iter().filter(|it| it.number != list.number);
-            let mut meta = object(others, Direction::Output, operation, schemas);
-            meta["description"] = "Information about the list as a whole.".into();
+            let meta = described(object(others, Direction::Output, operation, schemas), META);
             let meta = register(schemas, &format!("{name}Meta"), meta);
-            let meta = described(meta, "Information about the list as a whole.");
-            envelope.insert("meta".to_owned(), meta);
+            envelope.insert("meta".to_owned(), described(meta, META));
             envelope.insert("data".to_owned(), list.schema(Direction::Output, schemas));
             format!("{name}Response")
         }
@@ -292,25 +301,27 @@ fn described(mut schema: Value, description: &str) -> Value {
     schema
 }
 
-fn metrics() -> Value {
-    let description = "Returns the status, response time and certificate expiry of each monitor, \
-                       and the status and last ping of each heartbeat, for Prometheus to scrape.";
-    let mut object = common(Verb::Get, METRICS_PATH, "getMetrics", description, "viewer");
-    object["parameters"] = json!([{
-        "name": "labels",
-        "in": "query",
-        "description": "The labels to filter by, each as `key=value`.",
-        "schema": {"type": "array", "items": {"type": "string"}},
-    }]);
-    let formats = [Format::OpenMetrics, Format::Prometheus].map(|format| {
-        let media_type = format.content_type().split(';').next().unwrap_or_default();
-        (media_type.to_owned(), json!({"schema": {"type": "string"}}))
+/// Replaces the names of RPCs in all descriptions with operation IDs.
+fn rename_rpcs(value: &mut Value, names: &BTreeMap<String, &str>) {
+    match value {
+        Value::String(text) if text.contains('`') => {
+            let spans = text.split('`');
+            let spans = spans.map(|span| names.get(span).copied().unwrap_or(span));
+            *text = spans.collect::<Vec<_>>().join("`");
+        }
+        Value::Array(items) => items.iter_mut().for_each(|it| rename_rpcs(it, names)),
+        Value::Object(members) => members.values_mut().for_each(|it| rename_rpcs(it, names)),
+        _ => {}
+    }
+}
+
+/// Operation IDs by `Method` and `Service.Method`. If a name has several routes, the last one wins.
+fn operation_ids() -> BTreeMap<String, &'static str> {
+    let names = ROUTES.iter().flat_map(|route| {
+        let method = route.rpc.rsplit('/').next().unwrap_or_default();
+        [method.to_owned(), route.rpc.replace('/', ".")].map(|name| (name, route.operation_id))
     });
-    object["responses"]["200"] = json!({
-        "description": "The metrics, in the text format that the `Accept` header selects.",
-        "content": Map::from_iter(formats),
-    });
-    object
+    names.collect()
 }
 
 #[cfg(test)]

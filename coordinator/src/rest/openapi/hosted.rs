@@ -18,7 +18,7 @@ pub(super) fn extend(document: &mut Value) {
                 "The page number, as an alternative to `page_token`. Pages start at 1 and have \
                  {page_size} items by default."
             ),
-            "schema": {"type": "integer", "minimum": 1},
+            "schema": {"type": "integer", "minimum": 1, "maximum": u32::MAX},
         });
         push(&mut document["paths"][path]["get"]["parameters"], page);
     }

@@ -6,15 +6,16 @@ use serde_json::Value;
 use super::document::ROLE_KEY;
 use crate::rest::operation::Operation;
 
+/// A longer example body is split into lines.
+const EXAMPLE_LINE_MAX: usize = 72;
+
 /// Renders the page for an OpenAPI document.
 pub(super) fn render(document: &Value) -> askama::Result<String> {
     let server = text(&document["servers"][0]["url"]);
     // JSON objects are sorted by key, so the order comes from the route table.
     let mut operations: Vec<_> = Operation::all()
         .iter()
-        .map(|operation| (operation.route.verb.as_str(), operation.route.path))
-        .chain([("GET", super::document::METRICS_PATH)])
-        .map(|(method, path)| Endpoint::new(document, method, path))
+        .map(|it| Endpoint::new(document, it.route.verb.as_str(), it.route.path))
         .collect();
     let collections = items(&document["tags"]).map(|tag| {
         let id = text(&tag["name"]);
@@ -242,7 +243,13 @@ fn curl(document: &Value, method: &str, path: &str, media_types: &[&str]) -> Str
     };
     let body = match &operation["requestBody"]["content"]["application/json"]["example"] {
         Value::Null => String::new(),
-        example => format!(" \\\n  -H \"Content-Type: application/json\" \\\n  -d '{example}'"),
+        example => {
+            let json = match example.to_string() {
+                line if line.len() <= EXAMPLE_LINE_MAX => line,
+                _ => format!("{example:#}").replace('\n', "\n  "),
+            };
+            format!(" \\\n  -H \"Content-Type: application/json\" \\\n  -d '{json}'")
+        }
     };
     format!("curl {options}\"{url}\" \\\n  -H \"Authorization: Bearer $VIGILMON_TOKEN\"{body}")
 }
