@@ -29,4 +29,5 @@ pub(crate) mod agent;
 pub(crate) mod demo;
 pub(crate) mod health;
 pub(crate) mod ping;
+pub(crate) mod session;
 pub(crate) mod status_page;

@@ -19,7 +19,7 @@ pub(crate) async fn list(
     request: v1::ListChannelsRequest,
 ) -> Result<v1::ListChannelsResponse> {
     let page = page::ByName::asked(request.page_size, &request.page_token)?;
-    let found = page.of(ctx.resources().channels().values(), |one| one.name.as_str());
+    let found = page.of(ctx.directory().channels().values(), |one| one.name.as_str());
     let wire = found.iter().map(|one| to_wire(ctx, one));
     let (channels, next_page_token) = page.fill(wire, |one| &one.name);
     Ok(v1::ListChannelsResponse {
@@ -88,7 +88,7 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
 
 /// Finds a channel by ID or name.
 pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Channel> {
-    let found = ctx.resources().channel(reference).cloned();
+    let found = ctx.directory().channel(reference).cloned();
     found.ok_or_else(|| error::not_found(Object::Channel, reference))
 }
 
@@ -153,7 +153,7 @@ impl Change {
         let fallback = wanted.fallback.then_some(given.fallback);
         let id = stored.map_or(ChannelId::from_bytes([0; 16]), |it| it.id);
         let reference = fallback.as_deref().filter(|it| !it.is_empty());
-        error::combine(problems, ctx.resources().find_fallback(id, reference))?;
+        error::combine(problems, ctx.directory().find_fallback(id, reference))?;
         let (kind, generated_secret) = sealed.unzip();
         Ok(Self {
             name: name.flatten(),

@@ -84,7 +84,7 @@ pub(crate) async fn preview_removal(
 ) -> Result<v1::PreviewRemovalResponse> {
     let open = ctx.incidents(true);
     let mut warnings = Vec::new();
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let edit = match (
         directory.find_watched(&request.id),
         directory.channel(&request.id),
@@ -149,7 +149,7 @@ fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecret
 fn plan_steps(ctx: &Viewer, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
     let mut steps = ChangeList::of(on, plan).steps(plan, &ctx.incidents(true));
     let now = ctx.now();
-    let with_agents = ctx.resources().regions_with_agents(now);
+    let with_agents = ctx.directory().regions_with_agents(now);
     let saved = plan.monitors.iter().map(|save| &save.now);
     let warnings: BTreeMap<&str, String> = saved
         .filter(|monitor| !monitor.paused)

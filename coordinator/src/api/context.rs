@@ -18,7 +18,10 @@ use crate::web_sessions::SignedIn;
 
 mod admin;
 mod editor;
+mod resources;
 mod viewer;
+
+pub(crate) use resources::Resources;
 
 /// Creates contexts from credentials. Cheap to clone.
 #[derive(Clone)]

@@ -31,7 +31,7 @@ fn region(ctx: &Editor, text: &str) -> Result<Option<Region>> {
         return Ok(None);
     }
     let region = Region::parse(text).ok();
-    let known = region.filter(|region| ctx.resources().regions().contains_key(region));
+    let known = region.filter(|region| ctx.directory().regions().contains_key(region));
     known
         .map(Some)
         .ok_or_else(|| error::not_found(Object::Region, text))

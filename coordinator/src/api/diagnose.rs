@@ -26,7 +26,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
     let (configuration, routing) = (ctx.configuration(), ctx.routing());
     let mut findings = Vec::new();
     let monitors = {
-        let directory = ctx.resources();
+        let directory = ctx.directory();
         findings.extend(fleet::regions(&directory));
         findings.extend(fleet::agents(&directory, now));
         findings.extend(fleet::agent_tokens(&directory, now));
@@ -38,7 +38,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
         directory.monitors().count()
     };
     findings.extend(alerting::alarms(&configuration));
-    findings.extend(alerting::silences(&routing, &ctx.resources(), now));
+    findings.extend(alerting::silences(&routing, &ctx.directory(), now));
     findings.extend(host::mail(surroundings).await);
     findings.extend(host::coordinators(surroundings).await?);
     let (Ok(state), Ok(history)) = (stores.state.size().await, stores.history.size().await) else {

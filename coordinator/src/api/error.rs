@@ -107,7 +107,7 @@ pub(super) fn rejected(message: impl Into<String>, hint: &str) -> ApiError {
 }
 
 /// The object does not exist. A token that was passed as the reference is not echoed.
-pub(super) fn not_found(object: Object, reference: &str) -> ApiError {
+pub(crate) fn not_found(object: Object, reference: &str) -> ApiError {
     const ECHOED_CHARS_MAX: usize = 200;
     let kind = object.as_str();
     let (reference, message) = if redact::contains_token(reference) {

@@ -24,7 +24,7 @@ pub(crate) async fn list_agents(
     request: v1::ListAgentsRequest,
 ) -> Result<v1::ListAgentsResponse> {
     let region = request.region;
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let wanted = |agent: &&AgentView| region.is_empty() || agent.record.region.as_str() == region;
     let mut agents: Vec<&AgentView> = directory.agents().values().filter(wanted).collect();
     agents.sort_by_key(|agent| (&agent.record.region, &agent.record.name, agent.record.id));
@@ -45,7 +45,7 @@ pub(crate) async fn list_coordinators(
 }
 
 pub(crate) async fn get_agent(ctx: &Viewer, request: v1::GetAgentRequest) -> Result<v1::Agent> {
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     Ok(agent_to_wire(
         &directory,
         directory.find_agent(&request.r#ref)?,
@@ -56,7 +56,7 @@ pub(crate) async fn list_regions(
     ctx: &Viewer,
     _: v1::ListRegionsRequest,
 ) -> Result<v1::ListRegionsResponse> {
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let regions = directory.regions().keys();
     let regions = regions.map(|region| region_to_wire(&directory, region));
     Ok(v1::ListRegionsResponse {
@@ -71,7 +71,7 @@ pub(crate) async fn create_region(
     let region = region_id(&request.id)?;
     let shown = display_name(&request.display_name)?;
     let made = ctx.create_region(region, shown).await?;
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     Ok(region_to_wire(&directory, &made.region))
 }
 
@@ -82,7 +82,7 @@ pub(crate) async fn update_region(
     let region = known_region(&request.id)?;
     let shown = display_name(&request.display_name)?;
     let after = ctx.update_region(region, shown).await?;
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     Ok(region_to_wire(&directory, &after.region))
 }
 
@@ -101,7 +101,7 @@ pub(crate) async fn revoke_agent(
 ) -> Result<v1::Agent> {
     let agent = ctx.revoke_agent(&request.r#ref).await?;
     let warning = vacancy_warning(ctx, &agent.record.region);
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     Ok(v1::Agent {
         warning,
         ..agent_to_wire(&directory, &agent)
@@ -133,7 +133,7 @@ pub(crate) async fn list_agent_tokens(
     ctx: &Admin,
     _: v1::ListAgentTokensRequest,
 ) -> Result<v1::ListAgentTokensResponse> {
-    let tokens = ctx.resources().agent_tokens();
+    let tokens = ctx.directory().agent_tokens();
     let tokens = tokens.iter().map(token_to_wire).collect();
     Ok(v1::ListAgentTokensResponse { tokens })
 }
@@ -155,7 +155,7 @@ pub(crate) async fn revoke_agent_token(
 
 /// Empty unless active monitors use the region and it has no agent.
 fn vacancy_warning(ctx: &Viewer, region: &Region) -> String {
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let with_agents = directory.regions_with_agents(ctx.now());
     let active = directory.monitors().filter(|monitor| !monitor.paused);
     coverage::vacancy_warning(region, active.map(|monitor| &monitor.spec), &with_agents)
@@ -164,7 +164,7 @@ fn vacancy_warning(ctx: &Viewer, region: &Region) -> String {
 
 /// Empty unless monitors exist and none of them uses the region.
 fn idle_warning(ctx: &Viewer, region: &Region) -> String {
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let mut monitors = directory.monitors().peekable();
     if monitors.peek().is_none() || monitors.any(|m| m.spec.regions.contains(region)) {
         return String::new();

@@ -21,7 +21,7 @@ pub(crate) async fn list(
     let page = page::ByName::asked(request.page_size, &request.page_token)?;
     let filter = Filter::asked::<v1::HeartbeatStatus>(request.statuses, request.labels)?;
     let (found, total) = {
-        let directory = ctx.resources();
+        let directory = ctx.directory();
         let statuses = ctx.heartbeat_statuses().read();
         let status = |of: MonitorId| Some(v1::HeartbeatStatus::from(statuses.get(&of)?.status));
         let takes = |one: &&Arc<Heartbeat>| {
@@ -99,7 +99,7 @@ pub(crate) async fn validate_update(
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let draft = edited(&stored.spec, &given, &mask)?;
-    ctx.resources().check_heartbeat(&draft, Some(&stored))?;
+    ctx.directory().check_heartbeat(&draft, Some(&stored))?;
     Ok(())
 }
 
@@ -159,7 +159,7 @@ fn new_draft(ctx: &Viewer, request: v1::CreateHeartbeatRequest) -> Result<Heartb
         .ok_or_else(|| error::absent("heartbeat"))?;
     let mut problems = Problems::none();
     let draft = draft_noting(&given.name, &given.spec.unwrap_or_default(), &mut problems);
-    error::combine(problems, ctx.resources().check_heartbeat(&draft, None))?;
+    error::combine(problems, ctx.directory().check_heartbeat(&draft, None))?;
     Ok(draft)
 }
 

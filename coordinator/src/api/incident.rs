@@ -11,7 +11,7 @@ use super::{Editor, Object, Result, Viewer, error, page};
 use crate::engine::IncidentPlace;
 
 /// Longest note and comment, in characters.
-const NOTE_MAX: usize = 2000;
+pub(crate) const NOTE_MAX: usize = 2000;
 /// Fewest characters that stand for an incident's id.
 const PREFIX_MIN: usize = 4;
 

@@ -54,10 +54,6 @@ impl Method {
         }
     }
 
-    pub(crate) fn all() -> &'static [Self] {
-        METHODS
-    }
-
     pub(crate) fn find(name: &str) -> Option<&'static Self> {
         METHODS.iter().find(|method| method.name == name)
     }

@@ -7,11 +7,6 @@
 //!
 //! This layer authorizes, validates and converts. It does not depend on a transport, and it leaves
 //! all decisions to the engine.
-#![allow(
-    dead_code,
-    unused_imports,
-    reason = "the servers adopt this layer one resource at a time"
-)]
 
 use std::sync::Arc;
 
@@ -56,13 +51,16 @@ mod token;
 mod uptime;
 mod warnings;
 
-pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Viewer};
-pub(crate) use error::{ApiError, Result, combine};
+pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Resources, Viewer};
+pub(crate) use error::{ApiError, Result, combine, not_found};
 pub(crate) use method::{Method, Reply, Streaming};
 pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
 pub use surroundings::{Coordinators, Enrollment, Surroundings};
 
-pub(crate) use crate::engine::Object;
+pub(crate) use crate::engine::{
+    AgentView, CheckRow, IncidentPlace, Object, PublicPage, Standing, UptimeLately, Waiting,
+};
+pub(crate) use crate::store::{DeliveryPlace, DeliveryRecord, RegionResult};
 
 /// The dependencies of the API layer.
 #[derive(Clone)]

@@ -35,7 +35,7 @@ pub(crate) async fn list(
     let skip = page::skip(request.skip)?;
     let filter = Filter::asked::<v1::MonitorStatus>(request.statuses, request.labels)?;
     let (found, total) = {
-        let directory = ctx.resources();
+        let directory = ctx.directory();
         let statuses = ctx.statuses().read();
         let status = |of: MonitorId| Some(v1::MonitorStatus::from(statuses.get(&of)?.status));
         let takes =
@@ -237,7 +237,7 @@ async fn set_paused(ctx: &Editor, reference: &str, paused: bool) -> Result<v1::M
 async fn after_change(ctx: &Viewer, stored: Option<&Monitor>, monitor: &Monitor) -> v1::Monitor {
     let mut wire = with_state(ctx, monitor).await;
     wire.unheard = unrouted(ctx, stored.map(Into::into), monitor.into());
-    let with_agents = ctx.resources().regions_with_agents(ctx.now());
+    let with_agents = ctx.directory().regions_with_agents(ctx.now());
     if let Some(warning) = quorum_warning(&monitor.spec, &with_agents).filter(|_| !monitor.paused) {
         add_warning(&mut wire.advice, &warning);
     }

@@ -23,7 +23,7 @@ pub(crate) async fn list(
     request: v1::ListRoutesRequest,
 ) -> Result<v1::ListRoutesResponse> {
     let page = page::ByName::asked(request.page_size, &request.page_token)?;
-    let found = page.of(ctx.resources().routes().values(), |one| one.name.as_str());
+    let found = page.of(ctx.directory().routes().values(), |one| one.name.as_str());
     let wire = found.iter().map(|one| to_wire(ctx, one));
     let (routes, next_page_token) = page.fill(wire, |one| &one.name);
     Ok(v1::ListRoutesResponse {
@@ -102,7 +102,7 @@ pub(crate) fn explanations(
 
 /// Finds a route by ID or name.
 pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
-    let found = ctx.resources().route(reference).cloned();
+    let found = ctx.directory().route(reference).cloned();
     found.ok_or_else(|| error::not_found(Object::Route, reference))
 }
 
@@ -139,13 +139,13 @@ fn edited_draft(ctx: &Viewer, request: v1::UpdateRouteRequest) -> Result<(RouteD
 fn draft(ctx: &Viewer, wire: v1::Route, stored: &[Name]) -> Result<RouteDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
-    let names = &*ctx.resources();
+    let names = &*ctx.directory();
     error::combine(problems, draft.check(&WithStoredNames { names, stored }))?;
     Ok(draft)
 }
 
 fn to_wire(ctx: &Viewer, route: &Route) -> v1::Route {
-    let missing_monitors = ctx.resources().missing_monitors(&route.monitors);
+    let missing_monitors = ctx.directory().missing_monitors(&route.monitors);
     v1::Route {
         missing_monitors,
         ..route_to_wire(route, ctx.project(), &|id| ctx.channel_name(id))

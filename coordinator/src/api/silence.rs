@@ -12,7 +12,7 @@ pub(crate) async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> R
     let draft = draft_from_wire(request)?;
     let made = ctx.create_silence(draft).await?;
     let wire = to_wire(ctx, &made);
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let matches = directory
         .monitors()
         .any(|one| concerns(&made, &one.spec.name, &one.spec.labels, one.spec.severity))
@@ -27,7 +27,7 @@ pub(crate) async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> R
 
 pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<()> {
     let (draft, unsaved) = (draft_from_wire(request)?, SilenceId::from_bytes([0; 16]));
-    draft.check(&*ctx.resources(), unsaved, &ctx.name(), ctx.now())?;
+    draft.check(&*ctx.directory(), unsaved, &ctx.name(), ctx.now())?;
     Ok(())
 }
 
@@ -53,7 +53,7 @@ pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteSilenceRequest) -> R
 }
 
 fn to_wire(ctx: &Viewer, silence: &Silence) -> v1::Silence {
-    let missing_monitors = ctx.resources().missing_monitors(&silence.monitors);
+    let missing_monitors = ctx.directory().missing_monitors(&silence.monitors);
     v1::Silence {
         missing_monitors,
         ..silence_to_wire(silence, &ctx.routing(), ctx.now())

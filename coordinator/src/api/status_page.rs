@@ -18,7 +18,7 @@ pub(crate) async fn list(
 ) -> Result<v1::ListStatusPagesResponse> {
     let page = page::ByName::asked(request.page_size, &request.page_token)?;
     let found = {
-        let directory = ctx.resources();
+        let directory = ctx.directory();
         let all = directory.status_pages().values();
         page.of(all, |one| one.page.slug.as_str())
     };
@@ -111,7 +111,7 @@ pub(crate) async fn delete_post(
 }
 
 pub(crate) fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     v1::StatusPage {
         url: page.url(ctx.public_url()),
         ..status_page_to_wire(page, ctx.project(), &|id| directory.watched_name(id))
@@ -138,7 +138,7 @@ fn edited_draft(
 fn draft(ctx: &Viewer, wire: v1::StatusPage) -> Result<StatusPageDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
-    let directory = ctx.resources();
+    let directory = ctx.directory();
     let known = Known {
         watched: &|reference| directory.find_watched(reference),
         public_url: ctx.public_url(),

@@ -37,7 +37,7 @@ pub(crate) async fn create(
 }
 
 pub(crate) async fn list(ctx: &Admin, _: v1::ListTokensRequest) -> Result<v1::ListTokensResponse> {
-    let tokens = ctx.resources().api_tokens();
+    let tokens = ctx.directory().api_tokens();
     let tokens = tokens.iter().map(to_wire).collect();
     Ok(v1::ListTokensResponse { tokens })
 }

@@ -14,6 +14,7 @@ use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use crate::api::access::ack::AckAccess;
 use crate::api::access::demo::DemoAccess;
 use crate::api::access::health::HealthAccess;
+use crate::api::access::session::SessionAccess;
 use crate::api::{Api, Gateway, Surroundings, ping};
 use crate::channels::Checker;
 use crate::demo::DemoSite;
@@ -67,6 +68,10 @@ impl Site {
 
     pub(crate) fn health_access(&self) -> HealthAccess {
         self.engine.clone().into()
+    }
+
+    pub(crate) fn session_access(&self) -> SessionAccess {
+        SessionAccess::new(self.engine.clone(), self.web_sessions.clone())
     }
 
     pub(crate) fn ack_access(&self) -> AckAccess {

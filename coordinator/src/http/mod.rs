@@ -139,7 +139,7 @@ pub(crate) fn router_with_gateway(
     let guarded = Router::new()
         .route("/metrics", get(metrics))
         .with_state((gateway.clone(), health.clone()))
-        .merge(pages::router(site.clone(), gateway))
+        .merge(pages::router(&site, gateway))
         .merge(status::router(site.status_pages.clone()));
     let guarded = match demo {
         Some(demo) => guarded.merge(demo::router(demo)),

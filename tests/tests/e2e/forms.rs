@@ -353,4 +353,29 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     }
     // `export` hides secrets, but `diff` compares them.
     cli.ok(&["diff", "-f", "awkward.yaml"]);
+
+    // The API keeps the stored name if an update has none, but a form requires one.
+    for object in [
+        "/monitors/web",
+        "/heartbeats/job",
+        "/alerts/channels/zulu",
+        "/alerts/routing/pager",
+        "/publish/pages/acme",
+    ] {
+        let form = format!("{object}/edit");
+        let rejected = editor.send_form(&form, &editor.look(&form), &[("name", " ")]);
+        assert_eq!(rejected.status, 422, "{form}");
+        assert!(rejected.body.contains("id=\"name-wrong\""), "{form}");
+    }
+    assert_eq!(cli.json(&["export"]), exported);
+
+    // As in the API, a route that matches a deleted monitor can still be edited.
+    for object in ["/publish/pages/acme", "/monitors/web", "/heartbeats/job"] {
+        let deleted = editor.send(&format!("{object}/remove"), &[("sure", "yes")]);
+        assert_eq!(deleted.status, 303, "{}", deleted.body);
+    }
+    assert!(editor.look("/alerts/routing").body.contains("removed: "));
+    let form = "/alerts/routing/pager/edit";
+    let saved = editor.send_form(form, &editor.look(form), &[("name", "renamed")]);
+    assert_eq!(saved.status, 303, "{}", saved.body);
 }

@@ -102,13 +102,21 @@ fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
     let url = ward.add("job", &["--every", "1h"]);
     ward.cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1h"]);
-    let deliveries = || ward.cli.ok(&["channel", "deliveries", HOOK]);
+    let viewer = Visit::begin(&ward.up, "viewer");
+    let deliveries = || {
+        let page = viewer.look(&format!("/alerts/channels/{HOOK}"));
+        [ward.cli.ok(&["channel", "deliveries", HOOK]), page.body]
+    };
     ping(&format!("{url}/fail"));
     ward.wait_for("incident.opened", "job");
-    assert!(deliveries().contains("reminder 1: job"), "{}", deliveries());
+    for listed in deliveries() {
+        assert!(listed.contains("reminder 1: job"), "{listed}");
+    }
     ping(&url);
     ward.wait_for("incident.resolved", "job");
-    assert!(!deliveries().contains("reminder"), "{}", deliveries());
+    for listed in deliveries() {
+        assert!(!listed.contains("reminder"), "{listed}");
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! What every role can read. History is queried by a resource that was obtained from the context.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::{Arc, RwLockReadGuard};
 
@@ -13,12 +14,13 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
 
-use super::Viewer;
+use super::{Resources, Viewer};
 use crate::api::Result;
 use crate::engine::{
     CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorStatuses,
@@ -27,13 +29,17 @@ use crate::engine::{
 use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
 impl Viewer {
-    /// The project's resources. Drop the guard before awaiting or taking another one.
-    pub(crate) fn resources(&self) -> RwLockReadGuard<'_, Directory> {
+    pub(crate) fn resources(&self) -> Resources<'_> {
+        Resources(self.directory())
+    }
+
+    /// Drop the guard before awaiting or taking another one.
+    pub(in crate::api) fn directory(&self) -> RwLockReadGuard<'_, Directory> {
         self.engine().directory().read()
     }
 
     pub(crate) fn channel_name(&self, id: ChannelId) -> Option<Name> {
-        Some(self.resources().channels().get(&id)?.name.clone())
+        Some(self.directory().channels().get(&id)?.name.clone())
     }
 
     delegate! {
@@ -59,13 +65,45 @@ impl Viewer {
         pub(crate) async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
         pub(crate) async fn heartbeat_views(of: Option<Vec<MonitorId>>)
             -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
-        pub(crate) async fn incidents_behind(
+        pub(in crate::api) async fn incidents_behind(
             monitor: Option<MonitorId>, place: Option<IncidentPlace>, only_open: bool, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
         pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
         pub(in crate::api) async fn watch(cursor: Option<PendingId>) -> Result<Watcher, WatchError>;
+    }
+
+    /// The project's incidents that are older than `place`, newest first.
+    pub(crate) async fn incident_history(
+        &self,
+        place: Option<IncidentPlace>,
+        only_open: bool,
+        limit: usize,
+    ) -> Result<Vec<Arc<Incident>>> {
+        Ok(self.incidents_behind(None, place, only_open, limit).await?)
+    }
+
+    /// A monitor's incidents, newest first.
+    pub(crate) async fn monitor_incidents(
+        &self,
+        monitor: &Monitor,
+        limit: usize,
+    ) -> Result<Vec<Arc<Incident>>> {
+        Ok(self
+            .incidents_behind(Some(monitor.id), None, false, limit)
+            .await?)
+    }
+
+    /// A heartbeat's incidents, newest first.
+    pub(crate) async fn heartbeat_incidents(
+        &self,
+        heartbeat: &Heartbeat,
+        limit: usize,
+    ) -> Result<Vec<Arc<Incident>>> {
+        Ok(self
+            .incidents_behind(Some(heartbeat.id), None, false, limit)
+            .await?)
     }
 
     /// A monitor's results that started in `from..to`, newest first.
@@ -109,7 +147,10 @@ impl Viewer {
     }
 
     /// A channel's notifications that are still in the outbox.
-    pub(crate) async fn pending_deliveries(&self, channel: &Channel) -> Result<Vec<Waiting>> {
+    pub(in crate::api) async fn pending_deliveries(
+        &self,
+        channel: &Channel,
+    ) -> Result<Vec<Waiting>> {
         Ok(self.engine().waiting_for(channel.id).await?)
     }
 
@@ -124,6 +165,34 @@ impl Viewer {
         // Attempts are committed with the outbox and move to the history from there.
         stores.settle().await?;
         Ok(stores.history.deliveries(channel.id, before, limit).await?)
+    }
+
+    /// An incident's delivery attempts, newest first. Searches `limit` attempts of each channel.
+    pub(crate) async fn incident_deliveries(
+        &self,
+        incident: &Incident,
+        limit: usize,
+    ) -> Result<Vec<DeliveryRecord>> {
+        let stores = self.engine().stores();
+        stores.settle().await?;
+        let channels: Vec<ChannelId> = self.directory().channels().keys().copied().collect();
+        // All of its notifications have expired by then.
+        let end = incident.resolved_at.map(|at| at + EXPIRY * 2);
+        let before = DeliveryPlace {
+            at: end.unwrap_or(Time::FAR_FUTURE),
+            ..DeliveryPlace::END
+        };
+        let mut found = Vec::new();
+        for channel in channels {
+            let attempts = stores.history.deliveries(channel, before, limit).await?;
+            found.extend(
+                attempts
+                    .into_iter()
+                    .filter(|it| it.incident == Some(incident.id)),
+            );
+        }
+        found.sort_by_key(|it| Reverse((it.at, it.attempt)));
+        Ok(found)
     }
 
     /// The cursor in front of the oldest retained event.

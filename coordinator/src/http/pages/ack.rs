@@ -10,7 +10,7 @@ use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
 use vigilmon_common::public_url::BasePath;
 
 use super::format::When;
-use super::{Pages, failed, no, refused};
+use super::{PageError, Pages, failed, refused};
 use crate::api::access::ack::DeadLink;
 
 #[derive(Template)]
@@ -64,7 +64,7 @@ async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, DeadLink> {
         // It may have been resolved or acknowledged in the meantime.
         Err(error) => match pages.ack_links.verify(token)?.incident() {
             incident if is_taken(incident) => shown(pages, incident),
-            _ => no(&error),
+            _ => PageError::from(error).into_response(),
         },
     })
 }

@@ -8,8 +8,7 @@ use vigilmon_common::plural::counted;
 
 use super::format::When;
 use super::{Frame, Pages, Wanted};
-use crate::engine::{AgentView, Directory};
-use crate::web_sessions::SignedIn;
+use crate::api::{AgentView, Resources, Viewer};
 
 /// Monitors that an agent cannot check, of which it is said why.
 const REJECTS: usize = 5;
@@ -41,10 +40,10 @@ struct AgentsPage {
 }
 
 /// The page of agents.
-pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wanted) -> Response {
-    let frame = Frame::new(&pages, &user, "agents", "Agents");
+pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
+    let frame = Frame::new(&pages, &ctx, "agents", "Agents");
     let page = {
-        let directory = pages.site.engine.directory().read();
+        let directory = ctx.resources();
         let regions = directory.regions().keys();
         AgentsPage {
             frame,
@@ -63,7 +62,7 @@ fn state(agent: &AgentView) -> &'static str {
     }
 }
 
-fn verdict(directory: &Directory) -> (&'static str, String) {
+fn verdict(directory: &Resources) -> (&'static str, String) {
     let agents = directory.agents().values();
     let (mut here, mut lost) = (0, 0);
     for agent in agents {
@@ -80,7 +79,7 @@ fn verdict(directory: &Directory) -> (&'static str, String) {
     }
 }
 
-fn card(region: &Region, directory: &Directory) -> RegionCard {
+fn card(region: &Region, directory: &Resources) -> RegionCard {
     let agents = directory.agents().values();
     let mut agents: Vec<&AgentView> = agents.filter(|a| a.record.region == *region).collect();
     // Who is missing comes first; who may not come back comes last.
@@ -105,7 +104,7 @@ fn card(region: &Region, directory: &Directory) -> RegionCard {
     }
 }
 
-fn row(agent: &AgentView, directory: &Directory) -> AgentRow {
+fn row(agent: &AgentView, directory: &Resources) -> AgentRow {
     let health = agent.health.as_ref().filter(|_| agent.session.is_some());
     let mut faults: Vec<String> = health
         .map(|health| health.faults.iter().map(ToString::to_string).collect())

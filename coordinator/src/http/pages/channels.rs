@@ -1,5 +1,7 @@
 //! Channels: where messages go.
 
+use std::fmt::Display;
+
 use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
@@ -7,8 +9,7 @@ use vigilmon_common::notify::channel::Channel;
 
 use super::silences::Silences;
 use super::{Frame, Pages, Wanted};
-use crate::engine::Directory;
-use crate::web_sessions::SignedIn;
+use crate::api::{Resources, Viewer};
 
 pub(super) mod form;
 pub(super) mod one;
@@ -28,12 +29,12 @@ struct Row {
 }
 
 impl Row {
-    fn of(channel: &Channel, directory: &Directory) -> Self {
+    fn of(channel: &Channel, directory: &Resources) -> Self {
         let fallback = channel
             .fallback
             .and_then(|id| directory.channels().get(&id));
         Self {
-            path: path(channel),
+            path: path(channel.id),
             name: channel.name.to_string(),
             kind: channel.kind.as_str(),
             target: channel.kind.target(),
@@ -52,16 +53,16 @@ struct ChannelsPage {
 }
 
 /// The list.
-pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wanted) -> Response {
-    let frame = Frame::new(&pages, &user, "alerts", "Channels");
+pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
+    let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
     let rows = {
-        let directory = pages.site.engine.directory().read();
+        let directory = ctx.resources();
         let mut channels: Vec<&Channel> = directory.channels().values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         let rows = channels.into_iter().map(|one| Row::of(one, &directory));
         rows.collect()
     };
-    let silences = Silences::active(&pages.site.engine, None);
+    let silences = Silences::active(&ctx, None);
     let page = ChannelsPage {
         frame,
         silences,
@@ -71,6 +72,6 @@ pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wan
 }
 
 /// The address of a channel's page.
-fn path(channel: &Channel) -> String {
-    format!("{LIST}/{}", channel.id)
+fn path(id: impl Display) -> String {
+    format!("{LIST}/{id}")
 }

@@ -9,16 +9,16 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, stream};
-use tokio::sync::mpsc::Receiver;
-use tokio_stream::wrappers::ReceiverStream;
 use vigilmon_common::assertion::white_space;
+use vigilmon_proto::v1;
+use vigilmon_proto::v1::check_monitor_request::Target;
 
-use super::guard::Editor;
 use super::monitor::{HINT, facts, path};
 use super::phases::Timing;
-use super::{Frame, Pages, Wanted, failed, no};
-use crate::engine::{CheckRow, CheckTarget, Handle};
+use super::{Frame, PageResult, Pages, Wanted, failed};
+use crate::api::{self, CheckRow, Editor, Viewer};
 use crate::http::UNBUFFERED;
 
 /// Stands in the page where the rows come.
@@ -55,45 +55,45 @@ struct RunRow {
 /// Asks, and streams what comes: rows alone for the page's script, or a page around them.
 pub(super) async fn run(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    let engine = pages.site.engine.clone();
-    let monitor = match engine.monitor(&reference) {
-        Ok(monitor) => monitor,
-        Err(error) => return no(&error),
-    };
+) -> PageResult {
+    let monitor = ctx.monitor(&reference)?;
     let page = RunPage {
-        frame: Frame::new(&pages, &user, "monitor", "Run now"),
+        frame: Frame::new(&pages, &ctx, "monitor", "Run now"),
         name: monitor.spec.name.to_string(),
         path: path(monitor.id),
         rows: ROWS,
     };
     let Ok(page) = page.render() else {
-        return failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page");
+        return Ok(failed(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "cannot render this page",
+        ));
     };
-    match engine.check(CheckTarget::Monitor(monitor.id.to_string())) {
-        Ok(asked) => {
-            let page = if wanted.part { ROWS } else { &page };
-            streamed(page, asked, engine, false)
-        }
-        Err(error) => no(&error),
-    }
+    let request = v1::CheckMonitorRequest {
+        target: Some(Target::Ref(monitor.id.to_string())),
+        ..Default::default()
+    };
+    let rows = api::monitor::check_from(&ctx, request, None)?;
+    let page = if wanted.part { ROWS } else { &page };
+    Ok(streamed(page, rows, &ctx, false))
 }
 
 /// Answers with a page in which each region's answer comes where [`ROWS`] stands. A form that is tried takes what
 /// they suggest.
 pub(super) fn streamed(
     page: &str,
-    (count, rows): (usize, Receiver<CheckRow>),
-    engine: Handle,
+    rows: BoxStream<'static, CheckRow>,
+    ctx: &Viewer,
     is_form: bool,
 ) -> Response {
     let (head, tail) = page.split_once(ROWS).unwrap_or((page, ""));
     let mut suggests = is_form;
-    let rows = ReceiverStream::new(rows).take(count).map(move |row| {
-        let mut shown = RunRow::of(&row, &engine);
+    let ctx = ctx.clone();
+    let rows = rows.map(move |row| {
+        let mut shown = RunRow::of(&row, &ctx);
         if is_form {
             shown.suggest(suggests);
             // All regions see the same: one button is enough.
@@ -111,8 +111,8 @@ pub(super) fn streamed(
 }
 
 impl RunRow {
-    fn of(row: &CheckRow, engine: &Handle) -> Self {
-        let region = engine.directory().read().display_name(&row.region);
+    fn of(row: &CheckRow, ctx: &Viewer) -> Self {
+        let region = ctx.resources().display_name(&row.region);
         let agent = row.agent.as_ref().map(|(_, name)| name.to_string());
         let (outcome, reason) = match &row.result {
             Ok(result) => {

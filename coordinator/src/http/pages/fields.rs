@@ -14,7 +14,7 @@ use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Table, ValueType};
 
-use crate::engine::Directory;
+use crate::api::Resources;
 
 mod given;
 mod layout;
@@ -151,7 +151,7 @@ impl Fields {
 }
 
 impl Lists {
-    pub(super) fn of(directory: &Directory, layout: &Layout) -> Self {
+    pub(super) fn of(directory: &Resources, layout: &Layout) -> Self {
         let watched = layout
             .has(Values::Watched)
             .then(|| watched_names(directory));
@@ -176,7 +176,7 @@ impl Lists {
 }
 
 /// The names of all monitors, then of all heartbeats.
-pub(super) fn watched_names(directory: &Directory) -> impl Iterator<Item = String> {
+pub(super) fn watched_names(directory: &Resources) -> impl Iterator<Item = String> {
     let monitors = directory.monitors().map(|one| one.spec.name.to_string());
     let heartbeats = directory.heartbeats().map(|one| one.spec.name.to_string());
     monitors.chain(heartbeats)

@@ -9,9 +9,8 @@ use axum::response::{IntoResponse, Response};
 use vigilmon_common::problem::Problems;
 
 use super::fields::{Fields, Form, Given, Lists, Over};
-use super::{Frame, Pages, Wanted, no, refused, see_other};
-use crate::engine::{Actor, CommandError};
-use crate::web_sessions::SignedIn;
+use super::{Frame, PageResult, Pages, Wanted, see_other};
+use crate::api::{self, ApiError, Editor, Viewer};
 
 /// Longest form that is read. That of a status page is the longest: its logo has up to 134 kB in base64, its 200
 /// entries up to 240 kB, and browsers write three bytes for each that is no letter or digit of ASCII.
@@ -83,6 +82,7 @@ impl FormPage {
 
 /// A stored object, as its form is filled with it.
 pub(super) struct Stored<M> {
+    pub(super) id: String,
     pub(super) name: String,
     pub(super) message: M,
     pub(super) version: u64,
@@ -109,7 +109,7 @@ pub(super) enum About<M> {
 /// A form, and who asks for it.
 pub(super) struct Asking<'a, M: 'static> {
     pub(super) pages: &'a Pages,
-    pub(super) user: &'a SignedIn,
+    pub(super) ctx: &'a Editor,
     pub(super) wanted: Wanted,
     /// The place in the navigation.
     pub(super) here: &'static str,
@@ -118,12 +118,13 @@ pub(super) struct Asking<'a, M: 'static> {
     pub(super) can_try: bool,
     pub(super) form: Form<M>,
     pub(super) about: About<M>,
+    /// Reads the current version of an object.
+    pub(super) load: fn(&Viewer, &str) -> api::Result<Stored<M>>,
 }
 
 impl<M: Default + 'static> Asking<'_, M> {
     fn lists(&self) -> Lists {
-        let directory = self.pages.site.engine.directory().read();
-        Lists::of(&directory, self.form.layout)
+        Lists::of(&self.ctx.resources(), self.form.layout)
     }
 
     pub(super) fn filled(&self, stored: &Stored<M>) -> Given {
@@ -172,7 +173,7 @@ impl<M: Default + 'static> Asking<'_, M> {
             }
         };
         FormPage {
-            frame: Frame::new(self.pages, self.user, self.here, &heading),
+            frame: Frame::new(self.pages, self.ctx, self.here, &heading),
             above,
             kinds,
             action: action.clone(),
@@ -208,38 +209,44 @@ impl<M: Default + 'static> Asking<'_, M> {
         matches!(&self.about, About::Edited(stored) if stored.version != version(given))
     }
 
-    /// The form with what is wrong, where that is about what was typed.
-    pub(super) fn refused(&self, given: &Given, error: CommandError) -> Response {
-        match of_fields(error) {
-            Ok(problems) => self.answer(given, &problems),
-            Err(error) => no(&error),
+    /// The ID of the object to update. An update without a name would keep the stored one, so such a
+    /// form is submitted as a new object, which fails with the error for the name.
+    pub(super) fn updated_id(&self, given: &Given) -> Option<String> {
+        match &self.about {
+            About::Edited(stored) if !given.one("name").trim().is_empty() => {
+                Some(stored.id.clone())
+            }
+            About::Edited(_) | About::New { .. } => None,
         }
     }
 
-    /// The form with what saving it all the same would change of what is stored now.
-    pub(super) fn too_late(
-        self,
-        mut given: Given,
-        wanted: &M,
-        now: Result<Stored<M>, CommandError>,
-    ) -> Response {
-        let now = match now {
-            Ok(now) => now,
-            Err(error) => return no(&error),
+    /// The response to a form that could not be saved. `wanted` is the message that it was read into.
+    pub(super) fn refused(self, given: Given, wanted: &M, error: ApiError) -> PageResult {
+        match error {
+            ApiError::Conflict { .. } => self.too_late(given, wanted),
+            error => Ok(self.answer(&given, &of_fields(error)?)),
+        }
+    }
+
+    /// The form with the changes that saving it anyway would make to the current version.
+    pub(super) fn too_late(self, mut given: Given, wanted: &M) -> PageResult {
+        let About::Edited(stored) = &self.about else {
+            return Ok(self.answer(&given, &Problems::none()));
         };
+        let now = (self.load)(self.ctx, &stored.id)?;
         let (from, to) = (now.name.as_str(), given.one("name").trim());
         let over = self
             .form
             .changes((from, &now.message), (to, wanted), &self.lists());
         if over.is_empty() {
             // Whoever was faster saved the same.
-            return see_other(&now.page);
+            return Ok(see_other(&now.page));
         }
         given.set("version", now.version.to_string());
         let about = About::Edited(now);
         let asking = Self { about, ..self };
         let page = asking.page(&given, &Problems::none());
-        FormPage { over, ..page }.answer(&asking.wanted)
+        Ok(FormPage { over, ..page }.answer(&asking.wanted))
     }
 }
 
@@ -248,52 +255,16 @@ pub(super) fn version(given: &Given) -> u64 {
     given.one("version").parse().unwrap_or_default()
 }
 
-/// There is no form for what the path names.
-pub(super) fn unknown_kind(of: &str) -> Response {
-    let text = format!("Unknown {of} type.");
-    refused(StatusCode::NOT_FOUND, "Not found", &text, "")
-}
-
-/// What a refusal says about a form, so that it comes back with all that was typed; unless it is about something
-/// else, such as an object that is gone.
-pub(super) fn of_fields(error: CommandError) -> Result<Problems, CommandError> {
+/// The problems to show in a form that is displayed again with its input. Fails if the error is not
+/// about the input, for example if the object was deleted.
+pub(super) fn of_fields(error: ApiError) -> api::Result<Problems> {
+    let mut problems = Problems::none();
     match error {
-        CommandError::Invalid(problems) => Ok(problems),
-        CommandError::Exists { object, name } => {
-            let mut problems = Problems::none();
-            let message = format!("{} `{name}` already exists", object.as_str());
-            problems.add("name", message, "choose another name");
-            Ok(problems)
-        }
-        CommandError::Refused { message, hint } => {
-            let mut problems = Problems::none();
-            problems.add("", message, hint);
-            Ok(problems)
-        }
-        CommandError::Unavailable(_) => {
-            let mut problems = Problems::none();
-            problems.add("", error.to_string(), "try again in a moment");
-            Ok(problems)
-        }
-        CommandError::NotFound { .. } | CommandError::Conflict { .. } => Err(error),
+        ApiError::Invalid(found) => problems = found,
+        ApiError::Exists { .. } => problems.add("name", error.to_string(), "choose another name"),
+        ApiError::Rejected { message, hint } => problems.add("", message, hint),
+        ApiError::Unavailable(message) => problems.add("", message, "try again in a moment"),
+        _ => return Err(error),
     }
-}
-
-/// Adds what is wrong with fields of which nothing was said yet: what could not be read was left out, and that may
-/// be wrong for another reason.
-pub(super) fn add_new(problems: &mut Problems, found: Problems) {
-    let known: Vec<String> = problems
-        .as_slice()
-        .iter()
-        .map(|one| one.field.clone())
-        .collect();
-    for one in found.as_slice() {
-        if !known.contains(&one.field) {
-            problems.extend(one.clone().into());
-        }
-    }
-}
-
-pub(super) fn by(user: &SignedIn) -> Actor {
-    Actor { name: user.name() }
+    Ok(problems)
 }

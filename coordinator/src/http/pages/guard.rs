@@ -12,8 +12,8 @@ use axum::response::Response;
 use url::Url;
 
 use super::{PART_HEADER, Pages, failed, refused, see_other};
+use crate::api::{Editor, Viewer};
 use crate::http::host_of;
-use crate::web_sessions::SignedIn;
 
 /// Longest own path that a sign-in leads back to.
 const PATH_MAX: usize = 1000;
@@ -56,15 +56,12 @@ pub(super) fn cookies<'a>(
     named.filter_map(move |(given, secret)| (given == name).then_some(secret))
 }
 
-/// The user of a request, if its session is good.
-pub(super) fn user(pages: &Pages, headers: &HeaderMap) -> Option<SignedIn> {
-    let site = &pages.site;
-    let now = site.engine.clock().now();
-    let user = |secret| site.web_sessions.user(secret, &site.engine, now);
-    cookies(headers, &site.public_url).find_map(user)
+/// The context of a request that has a valid session.
+pub(super) fn user(pages: &Pages, headers: &HeaderMap) -> Option<Viewer> {
+    cookies(headers, &pages.public_url).find_map(|secret| pages.gateway.session(secret))
 }
 
-impl FromRequestParts<Pages> for SignedIn {
+impl FromRequestParts<Pages> for Viewer {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
@@ -84,16 +81,13 @@ impl FromRequestParts<Pages> for SignedIn {
     }
 }
 
-/// Somebody who may change things.
-pub(super) struct Editor(pub(super) SignedIn);
-
 impl FromRequestParts<Pages> for Editor {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
-        let user = SignedIn::from_request_parts(parts, pages).await?;
-        if user.may_act() {
-            return Ok(Self(user));
+        let viewer = Viewer::from_request_parts(parts, pages).await?;
+        if let Ok(editor) = Self::try_from(&viewer) {
+            return Ok(editor);
         }
         Err(refused(
             StatusCode::FORBIDDEN,
@@ -136,7 +130,7 @@ pub(super) async fn same_origin(
     next: Next,
 ) -> Response {
     let safe = matches!(*request.method(), Method::GET | Method::HEAD);
-    if safe || is_ours(request.headers(), &pages.site.public_url) {
+    if safe || is_ours(request.headers(), &pages.public_url) {
         return next.run(request).await;
     }
     refused(

@@ -4,7 +4,6 @@
 
 use askama::Template;
 use axum::extract::{Path, Query, State};
-use axum::response::Response;
 use bytes::Bytes;
 use serde::Deserialize;
 use vigilmon_common::duration;
@@ -21,11 +20,9 @@ use super::incidents::IncidentRow;
 use super::phases::Bars;
 use super::silences::Silences;
 use super::uptime::{self, Figure};
-use super::{Frame, Pages, Wanted, no, schedule};
-use crate::api::ping::url_below as ping_url;
-use crate::engine::{CommandError, Handle};
+use super::{Frame, PageResult, Pages, Wanted, schedule};
+use crate::api::{self, Editor, Object, Viewer};
 use crate::secret::OpenError;
-use crate::web_sessions::SignedIn;
 
 pub(super) mod actions;
 pub(super) mod form;
@@ -116,36 +113,28 @@ impl HeartbeatPage {
 /// The page of a heartbeat, by id or name.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Path(reference): Path<String>,
     Query(asked): Query<Asked>,
-) -> Response {
-    let site = &pages.site;
-    let engine = &site.engine;
-    let frame = Frame::new(&pages, &user, "heartbeats", "Heartbeat");
-    let heartbeat = match engine.heartbeat(&reference) {
-        Ok(heartbeat) => heartbeat,
-        Err(error) => return no(&error),
-    };
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeat");
+    let heartbeat = ctx.heartbeat(&reference)?;
     let listed = match asked.pings.as_str() {
         "all" => PINGS_KEPT,
         _ => LISTED,
     };
-    let now = engine.clock().now();
-    let secret = frame.may_act.then(|| {
-        let url = ping_url(pages.gateway.public_url(), &site.key, &heartbeat);
+    let now = ctx.now();
+    let secret = Editor::try_from(&ctx).ok().map(|editor| {
+        let url = api::ping::current_url(&editor, &heartbeat);
         url.map(|url| Secret::of(url, &heartbeat))
     });
-    let read = match Read::of(engine, &heartbeat, listed).await {
-        Ok(read) => read,
-        Err(error) => return no(&error),
-    };
+    let read = Read::of(&ctx, &heartbeat, listed).await?;
     let page = HeartbeatPage {
-        silences: Silences::active(engine, Some((&*heartbeat).into())),
+        silences: Silences::active(&ctx, Some((&*heartbeat).into())),
         ..shown(frame, &heartbeat, secret, read, now)
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 /// What is read for the page.
@@ -159,15 +148,13 @@ struct Read {
 }
 
 impl Read {
-    async fn of(
-        engine: &Handle,
-        heartbeat: &Heartbeat,
-        listed: usize,
-    ) -> Result<Self, CommandError> {
+    async fn of(ctx: &Viewer, heartbeat: &Heartbeat, listed: usize) -> api::Result<Self> {
         let id = heartbeat.id;
-        let mut views = engine.heartbeat_views(Some(vec![id])).await?;
-        let view = views.remove(&id).ok_or_else(CommandError::stopping)?;
-        let pings = engine.pings(id, PINGS_KEPT).await?;
+        let mut views = ctx.heartbeat_views(Some(vec![id])).await?;
+        let view = views
+            .remove(&id)
+            .ok_or_else(|| api::not_found(Object::Heartbeat, &id.to_string()))?;
+        let pings = ctx.pings(heartbeat, PINGS_KEPT).await?;
         let mut bodies = Vec::new();
         let mut asked = 0;
         for ping in pings.iter().take(listed) {
@@ -175,13 +162,14 @@ impl Read {
             let may = ping.body_kept > 0 && asked < BODIES_KEPT;
             asked += usize::from(may);
             bodies.push(match may {
-                true => engine.ping_body(id, ping.n).await?,
+                true => ctx.ping_body(heartbeat, ping.n).await?,
                 false => None,
             });
         }
-        let some = engine.incidents_behind(Some(id), None, false, INCIDENTS);
-        let incidents = some.await?;
-        let directory = engine.directory().read();
+        let incidents = ctx.heartbeat_incidents(heartbeat, INCIDENTS).await?;
+        // This takes the directory's lock too.
+        let uptime = uptime::figures(ctx.uptime_lately(&[id]).get(&id));
+        let directory = ctx.resources();
         let incidents = incidents
             .iter()
             .map(|one| IncidentRow::of(one, &directory))
@@ -191,7 +179,7 @@ impl Read {
             pings,
             bodies,
             incidents,
-            uptime: uptime::figures(engine.uptime_lately(&[id]).get(&id)),
+            uptime,
         })
     }
 }

@@ -1,11 +1,11 @@
 //! The list of heartbeats, the worst first, and how they all stand in one line.
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Query, State};
-use axum::response::Response;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::plural::counted;
@@ -13,9 +13,8 @@ use vigilmon_common::plural::counted;
 use super::format::When;
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::silences::Silences;
-use super::{Frame, Pages, Wanted, no, schedule, uptime};
-use crate::engine::{Directory, UptimeLately};
-use crate::web_sessions::SignedIn;
+use super::{Frame, PageResult, Pages, Wanted, schedule, uptime};
+use crate::api::{Resources, UptimeLately, Viewer};
 
 const WORDS: [&str; HeartbeatStatus::ALL.len()] = ["down", "late", "new", "up", "paused"];
 static LISTED: Listed = Listed {
@@ -129,41 +128,33 @@ struct HeartbeatsPage {
 /// The list.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Query(asked): Query<Asked>,
-) -> Response {
-    let frame = Frame::new(&pages, &user, "heartbeats", "Heartbeats");
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeats");
     let filter = Filter::of(&LISTED, &asked);
-    let engine = &pages.site.engine;
-    let selected = select(
-        &engine.directory().read(),
-        &engine.heartbeat_statuses().read(),
-        &filter,
-    );
+    let selected = select(&ctx.resources(), &ctx.heartbeat_statuses().read(), &filter);
     let ids = selected.ids.clone();
-    let views = match engine.heartbeat_views(Some(ids)).await {
-        Ok(views) => views,
-        Err(error) => return no(&error),
-    };
-    let uptimes = engine.uptime_lately(&selected.ids);
+    let views = ctx.heartbeat_views(Some(ids)).await?;
+    let uptimes = ctx.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = HeartbeatsPage {
-        silences: Silences::active(engine, None),
+        silences: Silences::active(&ctx, None),
         verdict: verdict(
             &selected.counts,
             around.exist,
             &listed("heartbeat", &around),
         ),
         around,
-        rows: rows(&engine.directory().read(), &views, &uptimes, &selected.ids),
+        rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),
         frame,
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 fn select(
-    directory: &Directory,
+    directory: &Resources,
     statuses: &HashMap<MonitorId, StatusSummary>,
     filter: &Filter,
 ) -> Selected {
@@ -210,7 +201,7 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
 }
 
 fn rows(
-    directory: &Directory,
+    directory: &Resources,
     views: &HashMap<MonitorId, View>,
     uptimes: &HashMap<MonitorId, UptimeLately>,
     ids: &[MonitorId],
@@ -237,7 +228,7 @@ fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Ro
 }
 
 /// The address of a heartbeat's page.
-pub(super) fn path(id: MonitorId) -> String {
+pub(super) fn path(id: impl Display) -> String {
     format!("/heartbeats/{id}")
 }
 

@@ -1,33 +1,30 @@
 //! An incident: what is wrong, why that was decided, who was told of it, and what people do to it.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::response::Response;
 use serde::Deserialize;
-use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
+use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
 use vigilmon_common::incident::{
     Evidence, Incident, RegionEvidence, Subject, Transition, TransitionKind,
 };
-use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::matching::{self, Case, Silenced};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
+use vigilmon_proto::v1;
 
 use super::format::{When, lasting, vote};
-use super::guard::Editor;
 use super::incidents::{span, what};
-use super::{Frame, Pages, Wanted, heartbeats, monitor, no, refused, schedule, see_other};
-use crate::engine::{Actor, CommandError, Directory, Handle, Object};
-use crate::store::{DeliveryPlace, DeliveryRecord};
-use crate::web_sessions::SignedIn;
+use super::{
+    Frame, PageResult, Pages, Wanted, heartbeats, monitor, refused, schedule, see_other, unknown,
+    unprocessable,
+};
+use crate::api::{self, ApiError, Editor, Resources, Viewer};
 
-/// Longest note and comment, in characters.
-const NOTE_MAX: usize = 2000;
 /// Attempts that are looked through, of each channel.
 const ATTEMPTS_MAX: usize = 500;
 
@@ -108,41 +105,30 @@ struct IncidentPage {
 /// The page of an incident.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Path(id): Path<String>,
-) -> Response {
-    let engine = &pages.site.engine;
-    let frame = Frame::new(&pages, &user, "incidents", "Incident");
-    let found = match read(&id) {
-        Ok(id) => engine.incident_ever(id).await,
-        Err(error) => Err(error),
-    };
-    let incident = match found {
-        Ok(incident) => incident,
-        Err(error) => return no(&error),
-    };
-    let deliveries = match deliveries(engine, &incident).await {
-        Ok(deliveries) => deliveries,
-        Err(error) => return no(&error),
-    };
-    let now = engine.clock().now();
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
+    let incident = api::incident::find(&ctx, &id).await?;
+    let deliveries = deliveries(&ctx, &incident).await?;
+    let now = ctx.now();
     let page = shown(
         frame,
         &incident,
         deliveries,
-        &engine.directory().read(),
-        &engine.routing(),
+        &ctx.resources(),
+        &ctx.routing(),
         now,
     );
-    wanted.answer(&page.frame, &page, &page.as_main())
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 fn shown(
     frame: Frame,
     incident: &Incident,
     deliveries: Vec<Delivery>,
-    directory: &Directory,
+    directory: &Resources,
     routing: &Routing,
     now: Time,
 ) -> IncidentPage {
@@ -182,7 +168,7 @@ fn shown(
 }
 
 /// Where a monitor or heartbeat is shown, while it exists.
-pub(super) fn subject_path(id: MonitorId, directory: &Directory) -> Option<String> {
+pub(super) fn subject_path(id: MonitorId, directory: &Resources) -> Option<String> {
     let monitor = directory.monitor_by_id(id);
     let monitor = monitor.map(|monitor| monitor::path(monitor.id));
     let heartbeat = || directory.heartbeat_by_id(id);
@@ -190,7 +176,7 @@ pub(super) fn subject_path(id: MonitorId, directory: &Directory) -> Option<Strin
 }
 
 /// What happened, the newest first.
-fn steps(incident: &Incident, directory: &Directory) -> Vec<Step> {
+fn steps(incident: &Incident, directory: &Resources) -> Vec<Step> {
     let step = |transition: &Transition| Step {
         seq: transition.seq,
         kind: transition.kind.as_str(),
@@ -238,7 +224,7 @@ const fn class(kind: TransitionKind) -> &'static str {
     }
 }
 
-fn input(evidence: &Evidence, directory: &Directory) -> IncidentPageInput {
+fn input(evidence: &Evidence, directory: &Resources) -> IncidentPageInput {
     let row = |region: &RegionEvidence| VoteRow {
         vote: vote(region.standing),
         name: directory.display_name(&region.region),
@@ -261,7 +247,7 @@ fn input(evidence: &Evidence, directory: &Directory) -> IncidentPageInput {
 }
 
 /// What a region's agents had seen, a line each.
-fn said(region: &RegionEvidence, directory: &Directory) -> Vec<String> {
+fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
     let several = region.agents.len() > 1;
     let line = |agent: &vigilmon_common::incident::AgentEvidence| {
         let seen = match (&agent.reason, agent.outcome) {
@@ -290,44 +276,19 @@ fn said(region: &RegionEvidence, directory: &Directory) -> Vec<String> {
 }
 
 /// An agent's name; its id where it is gone.
-pub(super) fn agent_name(id: AgentId, directory: &Directory) -> String {
+pub(super) fn agent_name(id: AgentId, directory: &Resources) -> String {
     let agent = directory.agents().get(&id);
     agent.map_or_else(|| id.to_string(), |agent| agent.record.name.to_string())
 }
 
 /// Every attempt to tell somebody, the newest first; who is still to be told comes before.
-async fn deliveries(engine: &Handle, incident: &Incident) -> Result<Vec<Delivery>, CommandError> {
-    let unavailable = |e: crate::store::StoreError| CommandError::Unavailable(e.to_string());
-    let stores = engine.stores();
-    // Attempts are committed with the outbox and move to the history from there.
-    stores.settle().await.map_err(unavailable)?;
-    let names: BTreeMap<ChannelId, String> = {
-        let directory = engine.directory().read();
-        let channels = directory.channels().values();
-        channels.map(|c| (c.id, c.name.to_string())).collect()
-    };
-    // Nothing about it was tried later than this.
-    let ended = incident.resolved_at.map(|at| at + EXPIRY * 2);
-    let before = DeliveryPlace {
-        at: ended.unwrap_or(Time::FAR_FUTURE),
-        ..DeliveryPlace::END
-    };
-    let mut found: Vec<DeliveryRecord> = Vec::new();
-    for channel in names.keys() {
-        let tried = stores
-            .history
-            .deliveries(*channel, before, ATTEMPTS_MAX)
-            .await;
-        let tried = tried.map_err(unavailable)?;
-        found.extend(
-            tried
-                .into_iter()
-                .filter(|d| d.incident == Some(incident.id)),
-        );
-    }
-    found.sort_by_key(|d| std::cmp::Reverse((d.at, d.attempt)));
+async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delivery>> {
+    let found = ctx.incident_deliveries(incident, ATTEMPTS_MAX).await?;
     let tried: HashSet<ChannelId> = found.iter().map(|d| d.channel).collect();
-    let name = |id: &ChannelId| names.get(id).cloned().unwrap_or_else(|| id.to_string());
+    let name = |id: &ChannelId| {
+        ctx.channel_name(*id)
+            .map_or_else(|| id.to_string(), |name| name.to_string())
+    };
     let waiting = incident
         .told
         .iter()
@@ -362,51 +323,59 @@ pub(super) struct OperatorAction {
 
 /// Somebody does something to an incident.
 pub(super) async fn act(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     Path((id, action)): Path<(String, String)>,
     Form(given): Form<OperatorAction>,
-) -> Response {
-    let engine = &pages.site.engine;
+) -> PageResult {
     let note = given.note.trim().to_owned();
-    if note.chars().count() > NOTE_MAX {
-        return unprocessable(&format!(
-            "The comment is longer than {NOTE_MAX} characters."
-        ));
-    }
-    let by = Actor { name: user.name() };
-    let id = match read(&id) {
-        Ok(id) => id,
-        Err(error) => return no(&error),
-    };
+    let is_empty = note.is_empty();
+    let (project, r#ref) = (
+        String::new(),
+        api::incident::find(&ctx, &id).await?.id.to_string(),
+    );
     let done = match action.as_str() {
-        "acknowledge" => engine.acknowledge(by, id, note).await,
-        "comment" if note.is_empty() => return unprocessable("The comment is empty."),
-        "comment" => engine.comment(by, id, note).await,
-        "resolve" => engine.resolve(by, id, given.force == "yes").await,
-        _ => {
-            let (title, text) = ("Not found", "Unknown action.");
-            return refused(StatusCode::NOT_FOUND, title, text, "");
+        "acknowledge" => {
+            let request = v1::AcknowledgeIncidentRequest {
+                project,
+                r#ref,
+                note,
+            };
+            api::incident::acknowledge(&ctx, request).await
         }
+        "comment" => {
+            let request = v1::CommentIncidentRequest {
+                project,
+                r#ref,
+                text: note,
+            };
+            api::incident::comment(&ctx, request).await
+        }
+        "resolve" => {
+            let force = given.force == "yes";
+            api::incident::resolve(
+                &ctx,
+                v1::ResolveIncidentRequest {
+                    project,
+                    r#ref,
+                    force,
+                },
+            )
+            .await
+        }
+        _ => return Ok(unknown("action")),
     };
-    match done {
-        Ok(_) => see_other(&format!("/incidents/{id}")),
-        // The remedy of the command line is a flag.
-        Err(CommandError::Refused { message, hint }) if !hint.is_empty() => {
+    Ok(match done {
+        Ok(incident) => see_other(&format!("/incidents/{}", incident.id)),
+        Err(ApiError::Invalid(_)) if is_empty => unprocessable("The comment is empty."),
+        Err(ApiError::Invalid(_)) => {
+            let limit = api::incident::NOTE_MAX;
+            unprocessable(&format!("The comment is longer than {limit} characters."))
+        }
+        // The API's hint refers to a command-line flag.
+        Err(ApiError::Rejected { message, hint }) if !hint.is_empty() => {
             let hint = "Acknowledge the incident, or go back and select \"Resolve even if it is still down\".";
             refused(StatusCode::CONFLICT, "Request failed", &message, hint)
         }
-        Err(error) => no(&error),
-    }
-}
-
-fn unprocessable(text: &str) -> Response {
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
-}
-
-fn read(id: &str) -> Result<IncidentId, CommandError> {
-    id.parse().map_err(|_| CommandError::NotFound {
-        object: Object::Incident,
-        reference: id.chars().take(60).collect(),
+        Err(error) => return Err(error.into()),
     })
 }

@@ -5,15 +5,13 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Query, State};
-use axum::response::Response;
 use serde::Deserialize;
 use vigilmon_common::incident::{Incident, Scope, Subject};
 use vigilmon_common::time::Time;
 
 use super::format::{When, lasting};
-use super::{Frame, Pages, Wanted, no};
-use crate::engine::{Directory, IncidentPlace};
-use crate::web_sessions::SignedIn;
+use super::{Frame, PageResult, Pages, Wanted};
+use crate::api::{IncidentPlace, Resources, Viewer};
 
 /// Incidents on a page.
 const PAGE: usize = 50;
@@ -40,7 +38,7 @@ pub(super) struct IncidentRow {
 }
 
 impl IncidentRow {
-    pub(super) fn of(incident: &Incident, directory: &Directory) -> Self {
+    pub(super) fn of(incident: &Incident, directory: &Resources) -> Self {
         let names = incident.named.iter().map(|r| directory.display_name(r));
         let names: Vec<String> = names.collect();
         let why = match (&incident.subject, names.join(", ")) {
@@ -91,21 +89,14 @@ struct IncidentsPage {
 /// The list.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Query(asked): Query<Asked>,
-) -> Response {
-    let frame = Frame::new(&pages, &user, "incidents", "Incidents");
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
     let only_open = asked.only == "open";
     let place = IncidentPlace::read(&asked.behind);
-    let engine = &pages.site.engine;
-    let found = engine
-        .incidents_behind(None, place, only_open, PAGE + 1)
-        .await;
-    let found = match found {
-        Ok(found) => found,
-        Err(error) => return no(&error),
-    };
+    let found = ctx.incident_history(place, only_open, PAGE + 1).await?;
     let only = if only_open { "only=open&" } else { "" };
     let last = found.get(PAGE - 1).filter(|_| found.len() > PAGE);
     let after = last.map(|last| {
@@ -113,11 +104,11 @@ pub(super) async fn page(
         format!("/incidents?{only}behind={place}")
     });
     let page = {
-        let directory = engine.directory().read();
         let open = match place {
-            None => engine.incidents(true),
+            None => ctx.incidents(true),
             Some(_) => Vec::new(),
         };
+        let directory = ctx.resources();
         let shown = open_first(&open, found.get(..PAGE).unwrap_or(&found));
         IncidentsPage {
             frame,
@@ -127,7 +118,7 @@ pub(super) async fn page(
             after,
         }
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 /// The newest of a page, with what is open before them.

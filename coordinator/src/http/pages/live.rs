@@ -15,8 +15,8 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::guard::user;
 use super::{Pages, failed};
+use crate::api::Viewer;
 use crate::http::UNBUFFERED;
-use crate::web_sessions::SignedIn;
 
 /// Open pages at once; a further one must be reloaded by hand.
 pub(super) const STREAMS_MAX: usize = 256;
@@ -35,8 +35,8 @@ pub(super) struct Since {
 }
 
 /// As new as everything is now.
-pub(super) fn mark(pages: &Pages) -> String {
-    let number = *pages.site.engine.changes().borrow();
+pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
+    let number = *ctx.changes().borrow();
     format!("{}-{number}", pages.boot)
 }
 
@@ -55,7 +55,7 @@ struct Listening {
 /// The stream of one page.
 pub(super) async fn stream(
     State(pages): State<Pages>,
-    _: SignedIn,
+    ctx: Viewer,
     Query(since): Query<Since>,
     headers: HeaderMap,
 ) -> Response {
@@ -66,7 +66,7 @@ pub(super) async fn stream(
     let again = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let listening = Listening {
         known: again.map_or(since.since, str::to_owned),
-        changes: pages.site.engine.changes(),
+        changes: ctx.changes(),
         pages,
         headers,
         told: false,
@@ -89,12 +89,12 @@ async fn next(mut page: Listening) -> Option<(Result<Event, Infallible>, Listeni
         }
         loop {
             page.changes.mark_unchanged();
-            if user(&page.pages, &page.headers).is_none() {
+            let Some(ctx) = user(&page.pages, &page.headers) else {
                 page.ended = true;
                 let event = Event::default().event("ended").data("sign in again");
                 return (Ok(event), page);
-            }
-            let now = mark(&page.pages);
+            };
+            let now = mark(&page.pages, &ctx);
             if now != page.known {
                 page.known.clone_from(&now);
                 page.told = true;

@@ -23,15 +23,15 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use tokio::sync::Semaphore;
+use url::Url;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
 
 use self::heartbeat::{actions, form, pings};
 use super::{Site, entity_tag};
-use crate::api::Gateway;
 use crate::api::access::ack::AckAccess;
-use crate::engine::CommandError;
-use crate::web_sessions::SignedIn;
+use crate::api::access::session::SessionAccess;
+use crate::api::{ApiError, Gateway, RequiredRole, Viewer};
 
 mod ack;
 mod agents;
@@ -71,9 +71,10 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
 /// What the pages share.
 #[derive(Clone)]
 pub(super) struct Pages {
-    site: Site,
     gateway: Gateway,
+    sessions: SessionAccess,
     ack_links: AckAccess,
+    public_url: Arc<Url>,
     /// What browsers have before the paths of the routes.
     base: BasePath,
     streams: Arc<Semaphore>,
@@ -84,11 +85,12 @@ pub(super) struct Pages {
 }
 
 /// All pages of the dashboard.
-pub(super) fn router(site: Site, gateway: Gateway) -> Router {
+pub(super) fn router(site: &Site, gateway: Gateway) -> Router {
     let pages = Pages {
         base: BasePath::of(&site.public_url),
         ack_links: site.ack_access(),
-        site,
+        sessions: site.session_access(),
+        public_url: Arc::clone(&site.public_url),
         gateway,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
         charts: response_times::Charts::default(),
@@ -237,17 +239,17 @@ struct Frame {
 
 impl Frame {
     /// To be made before anything else is read: what changes afterwards is told to the page.
-    fn new(pages: &Pages, user: &SignedIn, here: &'static str, title: &str) -> Self {
+    fn new(pages: &Pages, ctx: &Viewer, here: &'static str, title: &str) -> Self {
         Self {
             base: pages.base.clone(),
             title: title.to_owned(),
             here,
-            who: user.name(),
-            role: user.role.as_str(),
-            may_act: user.may_act(),
-            open: pages.site.engine.incidents(true).len(),
-            heartbeats: heartbeats::counts(&pages.site.engine.heartbeat_statuses().read()),
-            mark: live::mark(pages),
+            who: ctx.name(),
+            role: ctx.role().as_str(),
+            may_act: ctx.has_role(RequiredRole::Editor),
+            open: ctx.incidents(true).len(),
+            heartbeats: heartbeats::counts(&ctx.heartbeat_statuses().read()),
+            mark: live::mark(pages, ctx),
         }
     }
 
@@ -355,23 +357,61 @@ fn failed(status: StatusCode, text: &str) -> Response {
     (status, kind, format!("{text}\n")).into_response()
 }
 
-/// A refusal of the engine as a page.
-fn no(error: &CommandError) -> Response {
-    let (status, title, hint) = match error {
-        CommandError::NotFound { .. } => (StatusCode::NOT_FOUND, "Not found", ""),
-        CommandError::Refused { hint, .. } => {
-            (StatusCode::CONFLICT, "Request failed", hint.as_str())
-        }
-        CommandError::Unavailable(_) => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "Service unavailable",
-            "Try again in a moment.",
-        ),
-        CommandError::Invalid(_) | CommandError::Exists { .. } | CommandError::Conflict { .. } => {
-            (StatusCode::UNPROCESSABLE_ENTITY, "Request failed", "")
-        }
-    };
-    refused(status, title, &error.to_string(), hint)
+/// The request is well-formed, but lacks a confirmation or has an invalid value.
+fn unprocessable(text: &str) -> Response {
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
+}
+
+fn unconfirmed(deleted: &str) -> Response {
+    unprocessable(&format!(
+        "Select the confirmation checkbox to delete this {deleted}."
+    ))
+}
+
+/// The path has a segment, such as an action, that the dashboard does not know.
+fn unknown(what: &str) -> Response {
+    refused(
+        StatusCode::NOT_FOUND,
+        "Not found",
+        &format!("Unknown {what}."),
+        "",
+    )
+}
+
+type PageResult = Result<Response, PageError>;
+
+/// An error of the API layer, shown as a page.
+struct PageError(ApiError);
+
+impl<E: Into<ApiError>> From<E> for PageError {
+    fn from(error: E) -> Self {
+        Self(error.into())
+    }
+}
+
+impl IntoResponse for PageError {
+    fn into_response(self) -> Response {
+        const FAILED: &str = "Request failed";
+        let (status, title, hint) = match &self.0 {
+            ApiError::NotFound { .. } => (StatusCode::NOT_FOUND, "Not found", ""),
+            ApiError::Rejected { hint, .. } => (StatusCode::CONFLICT, FAILED, hint.as_str()),
+            ApiError::Unavailable(_) | ApiError::Exhausted(_) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Service unavailable",
+                "Try again in a moment.",
+            ),
+            ApiError::Invalid(_)
+            | ApiError::Exists { .. }
+            | ApiError::Conflict { .. }
+            | ApiError::CursorOutOfRange { .. } => (StatusCode::UNPROCESSABLE_ENTITY, FAILED, ""),
+            ApiError::Unauthenticated(_) => (StatusCode::UNAUTHORIZED, "Sign-in required", ""),
+            ApiError::Denied { hint, .. } => (StatusCode::FORBIDDEN, "Permission denied", *hint),
+            ApiError::Unimplemented(_) | ApiError::Internal(_) => {
+                (StatusCode::INTERNAL_SERVER_ERROR, FAILED, "")
+            }
+        };
+        refused(status, title, &self.0.to_string(), hint)
+    }
 }
 
 /// To one of our own pages; [`finish`] makes its path that of the public URL.

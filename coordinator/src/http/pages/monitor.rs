@@ -2,15 +2,14 @@
 //! last.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::Duration;
 
 use askama::Template;
 use axum::extract::{Path, Query, State};
-use axum::response::Response;
 use vigilmon_common::certificate;
 use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
-use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
@@ -25,10 +24,8 @@ use super::phases::{Bars, Timing};
 use super::response_times::{Asked, Rendered};
 use super::silences::Silences;
 use super::uptime::{self, Figure};
-use super::{Frame, Pages, Wanted, no};
-use crate::engine::{CommandError, Directory, Handle};
-use crate::store::{RegionResult, ResultQuery};
-use crate::web_sessions::SignedIn;
+use super::{Frame, PageResult, Pages, Wanted};
+use crate::api::{self, RegionResult, Resources, Viewer};
 
 pub(super) mod actions;
 pub(super) mod form;
@@ -104,41 +101,31 @@ struct MonitorPage {
 /// The page of a monitor, by id or name.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Path(reference): Path<String>,
     Query(asked): Query<Asked>,
-) -> Response {
-    let engine = &pages.site.engine;
-    let frame = Frame::new(&pages, &user, "monitor", "Monitor");
-    let monitor = match engine.monitor(&reference) {
-        Ok(monitor) => monitor,
-        Err(error) => return no(&error),
-    };
-    let response_times = match pages.charts.of(engine, &monitor, &asked).await {
-        Ok(rendered) => rendered,
-        Err(error) => return no(&error),
-    };
-    match shown(frame, engine, &monitor, response_times).await {
-        Ok(page) => wanted.answer(&page.frame, &page, &page.as_main()),
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "monitor", "Monitor");
+    let monitor = ctx.monitor(&reference)?;
+    let response_times = pages.charts.of(&ctx, &monitor, &asked).await?;
+    let page = shown(frame, &ctx, &monitor, response_times).await?;
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 async fn shown(
     frame: Frame,
-    engine: &Handle,
+    ctx: &Viewer,
     monitor: &Monitor,
     response_times: Rendered,
-) -> Result<MonitorPage, CommandError> {
-    let view = engine.view(monitor.id).await?;
-    let now = engine.clock().now();
-    let results = results(engine, monitor, now).await?;
-    let some = engine.incidents_behind(Some(monitor.id), None, false, INCIDENTS);
-    let incidents = some.await?;
-    let uptimes = engine.uptime_lately(&[monitor.id]);
-    let silences = Silences::active(engine, Some(monitor.into()));
-    let directory = engine.directory().read();
+) -> api::Result<MonitorPage> {
+    let view = ctx.view(monitor.id).await?;
+    let now = ctx.now();
+    let results = results(ctx, monitor, now).await?;
+    let incidents = ctx.monitor_incidents(monitor, INCIDENTS).await?;
+    let uptimes = ctx.uptime_lately(&[monitor.id]);
+    let silences = Silences::active(ctx, Some(monitor.into()));
+    let directory = ctx.resources();
     let spec = &monitor.spec;
     let assigned = spec.regions.len();
     let labels = spec
@@ -157,9 +144,7 @@ async fn shown(
         since: When::at(view.since),
         since_ago: When::ago(view.since),
         why: why(&view),
-        unheard: !unheard([monitor.into()], &engine.routing())
-            .names
-            .is_empty(),
+        unheard: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule: format!("{} ({} of {assigned})", spec.quorum, view.required),
         every: duration::format(spec.interval),
@@ -182,26 +167,17 @@ async fn shown(
 }
 
 /// The last results, newest first.
-async fn results(
-    engine: &Handle,
-    monitor: &Monitor,
-    now: Time,
-) -> Result<Vec<RegionResult>, CommandError> {
+async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<RegionResult>> {
     let spec = &monitor.spec;
     let wanted = BARS * spec.regions.len();
     let back = spec
         .interval
         .saturating_mul(u32::try_from(BARS).unwrap_or(u32::MAX));
-    let query = ResultQuery {
-        monitor: monitor.id,
-        region: None,
-        // Some miss their slots: look a little further.
-        from: now - back.saturating_mul(2).min(LOOK_BACK),
-        to: Time::FAR_FUTURE,
-        limit: wanted.min(RESULTS_MAX),
-    };
-    let found = engine.stores().history.results(&query).await;
-    found.map_err(|error| CommandError::Unavailable(error.to_string()))
+    // Some checks miss their slots, so look further back.
+    let from = now - back.saturating_mul(2).min(LOOK_BACK);
+    let limit = wanted.min(RESULTS_MAX);
+    ctx.results(monitor, None, (from, Time::FAR_FUTURE), limit)
+        .await
 }
 
 /// In one line.
@@ -216,7 +192,7 @@ fn why(view: &View) -> String {
 fn regions(
     view: &View,
     results: &[RegionResult],
-    directory: &Directory,
+    directory: &Resources,
     now: Time,
 ) -> Vec<RegionRow> {
     let mut by_region: BTreeMap<&Region, Vec<&CheckResult>> = BTreeMap::new();
@@ -240,7 +216,7 @@ fn regions(
 }
 
 /// The last results that were not simply up, with what was seen.
-fn failures(results: &[RegionResult], directory: &Directory) -> Vec<Failure> {
+fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
     let failure = |one: &RegionResult| {
         let result = &one.result;
         let reason = result.outcome.reason()?;
@@ -285,6 +261,6 @@ pub(super) fn facts(seen: &Observation) -> Vec<(&'static str, String)> {
 }
 
 /// The address of a monitor's page.
-pub(super) fn path(id: MonitorId) -> String {
+pub(super) fn path(id: impl Display) -> String {
     format!("/monitors/{id}")
 }

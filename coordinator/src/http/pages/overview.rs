@@ -4,7 +4,6 @@ use std::collections::HashMap;
 
 use askama::Template;
 use axum::extract::{Query, State};
-use axum::response::Response;
 use vigilmon_common::decide::{Status, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
@@ -15,9 +14,8 @@ use super::format::{When, said, vote};
 use super::heartbeats::{self, Summary};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::silences::Silences;
-use super::{Frame, Pages, Wanted, no, uptime};
-use crate::engine::{Directory, UptimeLately};
-use crate::web_sessions::SignedIn;
+use super::{Frame, PageResult, Pages, Wanted, uptime};
+use crate::api::{Resources, UptimeLately, Viewer};
 
 /// A monitor with more regions shows its votes without their names.
 const NAMED_MAX: usize = 4;
@@ -43,7 +41,7 @@ fn rank(summary: &StatusSummary) -> usize {
 
 /// Picks the monitors of a page.
 fn select(
-    directory: &Directory,
+    directory: &Resources,
     statuses: &HashMap<MonitorId, StatusSummary>,
     filter: &Filter,
 ) -> Selected {
@@ -107,33 +105,25 @@ struct OverviewPage {
 /// The overview.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Query(asked): Query<Asked>,
-) -> Response {
-    let frame = Frame::new(&pages, &user, "overview", "Overview");
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "overview", "Overview");
     let filter = Filter::of(&LISTED, &asked);
-    let engine = &pages.site.engine;
-    let selected = select(
-        &engine.directory().read(),
-        &engine.statuses().read(),
-        &filter,
-    );
-    let views = match engine.views(Some(&selected.ids)).await {
-        Ok(views) => views,
-        Err(error) => return no(&error),
-    };
-    let uptimes = engine.uptime_lately(&selected.ids);
+    let selected = select(&ctx.resources(), &ctx.statuses().read(), &filter);
+    let views = ctx.views(Some(&selected.ids)).await?;
+    let uptimes = ctx.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = OverviewPage {
-        silences: Silences::active(engine, None),
+        silences: Silences::active(&ctx, None),
         verdict: verdict(&selected.counts, around.exist, &listed("monitor", &around)),
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,
-        rows: rows(&engine.directory().read(), &views, &uptimes, &selected.ids),
+        rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),
         frame,
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 /// The first thing that is read: how bad it is.
@@ -159,7 +149,7 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
 }
 
 fn rows(
-    directory: &Directory,
+    directory: &Resources,
     views: &HashMap<MonitorId, View>,
     uptimes: &HashMap<MonitorId, UptimeLately>,
     ids: &[MonitorId],

@@ -25,7 +25,7 @@ use vigilmon_common::uptime::{DAY, LATELY, Span, Spans, outages};
 
 use super::format::{When, measured};
 use super::uptime::SPANS;
-use crate::engine::{CommandError, Handle};
+use crate::api::{self, ApiError, Viewer};
 
 /// The width of a chart, in its own units.
 const WIDTH: i64 = 1000;
@@ -97,25 +97,22 @@ impl Charts {
     /// The response times of a monitor over the span that is wanted.
     pub(super) async fn of(
         &self,
-        engine: &Handle,
+        ctx: &Viewer,
         monitor: &Monitor,
         asked: &Asked,
-    ) -> Result<Rendered, CommandError> {
+    ) -> api::Result<Rendered> {
         let (word, length) = asked.period();
         let key = (monitor.id, word);
-        let now = engine.clock().now();
+        let now = ctx.now();
         if let Some(known) = self.get(key, now) {
             return Ok(known);
         }
         let span = SteppedSpan::last(length, now);
-        let history = &engine.stores().history;
-        let points = history.response_times(monitor.id, span).await;
-        let points = points.map_err(|error| CommandError::Unavailable(error.to_string()))?;
-        let incidents = engine.incidents_behind(Some(monitor.id), None, false, INCIDENTS);
-        let incidents = incidents.await?;
+        let points = ctx.response_times(monitor, span).await?;
+        let incidents = ctx.monitor_incidents(monitor, INCIDENTS).await?;
         let with_results = points.keys().map(|(region, _)| region);
         let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
-        let directory = engine.directory().read();
+        let directory = ctx.resources();
         let named = |region: &Region| (region.clone(), directory.display_name(region));
         let regions: Vec<_> = regions.into_iter().map(named).collect();
         drop(directory);
@@ -128,7 +125,7 @@ impl Charts {
             &incidents,
         );
         let rendered = chart.render();
-        let rendered = rendered.map_err(|e| CommandError::Unavailable(e.to_string()))?;
+        let rendered = rendered.map_err(|e| ApiError::Internal(e.to_string()))?;
         let rendered = Rendered(rendered.into());
         // The form leads here before the first result: that empty chart must not stay for a minute.
         if now.since(monitor.created_at) >= KEPT {

@@ -3,26 +3,21 @@
 use askama::Template;
 use axum::Form;
 use axum::extract::{Path, Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use vigilmon_common::duration;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Route;
-use vigilmon_common::notify::explain::{
-    By, Explanation, Heard, explain, explain_heartbeat, explain_warnings,
-};
+use vigilmon_common::notify::explain::{By, Explanation, Heard};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{Watched, unheard};
+use vigilmon_proto::v1;
 
 use super::fields::watched_names;
-use super::form_page::by;
-use super::guard::Editor;
 use super::monitor::actions::Sure;
 use super::silences::Silences;
-use super::{Frame, Pages, Wanted, no, refused, see_other};
-use crate::engine::{CommandError, Directory, Handle, Object};
-use crate::web_sessions::SignedIn;
+use super::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed};
+use crate::api::{self, Editor, Resources, Viewer};
 
 pub(super) mod form;
 
@@ -80,24 +75,29 @@ struct RoutingPage {
 /// The routes.
 pub(super) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Query(asked): Query<Asked>,
 ) -> Response {
-    let frame = Frame::new(&pages, &user, "alerts", "Routing");
-    let engine = &pages.site.engine;
-    let routing = engine.routing();
+    let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
+    let routing = ctx.routing();
     let (of, explained) = match asked.of.trim() {
         "" => (String::new(), None),
-        of => match explained(engine, of, &routing) {
-            Ok((name, headings)) => (name, Some(Ok(headings))),
+        of => match api::route::explanations(&ctx, of, &routing) {
+            Ok((name, incidents, warnings)) => {
+                let all = incidents.iter().chain(&warnings);
+                (
+                    name,
+                    Some(Ok(all.map(|one| heading(one, &routing)).collect())),
+                )
+            }
             Err(error) => (of.to_owned(), Some(Err(error.to_string()))),
         },
     };
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
-    let silences = Silences::active(engine, None);
-    let directory = engine.directory().read();
+    let silences = Silences::active(&ctx, None);
+    let directory = ctx.resources();
     let page = RoutingPage {
         silences,
         frame,
@@ -115,7 +115,7 @@ pub(super) async fn page(
     wanted.answer(&page.frame, &page, &page.as_main())
 }
 
-fn without_audience(directory: &Directory, routing: &Routing) -> (Vec<String>, usize) {
+fn without_audience(directory: &Resources, routing: &Routing) -> (Vec<String>, usize) {
     let monitors = directory.monitors().map(|one| Watched::from(&**one));
     let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
     let mut names = unheard(monitors.chain(heartbeats), routing).names;
@@ -124,7 +124,7 @@ fn without_audience(directory: &Directory, routing: &Routing) -> (Vec<String>, u
     (names.iter().map(ToString::to_string).collect(), more)
 }
 
-fn row(route: &Route, routing: &Routing, directory: &Directory) -> Row {
+fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
     let labels = route
         .labels
         .iter()
@@ -178,28 +178,6 @@ fn channel(id: ChannelId, routing: &Routing) -> String {
 fn channels(ids: &[ChannelId], routing: &Routing) -> String {
     let names: Vec<String> = ids.iter().map(|id| channel(*id, routing)).collect();
     names.join(", ")
-}
-
-/// Who hears of a monitor or heartbeat, which share their names.
-fn explained(
-    engine: &Handle,
-    of: &str,
-    routing: &Routing,
-) -> Result<(String, Vec<Heading>), CommandError> {
-    let (name, explanations) = match engine.heartbeat(of) {
-        Ok(heartbeat) => (
-            heartbeat.spec.name.to_string(),
-            explain_heartbeat(&heartbeat, routing),
-        ),
-        Err(_) => {
-            let monitor = engine.monitor(of)?;
-            let incidents = explain(&monitor, routing).into_iter();
-            let all = incidents.chain(explain_warnings(&monitor, routing));
-            (monitor.spec.name.to_string(), all.collect())
-        }
-    };
-    let headings = explanations.iter().map(|one| heading(one, routing));
-    Ok((name, headings.collect()))
 }
 
 fn heading(one: &Explanation, routing: &Routing) -> Heading {
@@ -256,28 +234,19 @@ fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
     }
 }
 
-fn find(engine: &Handle, reference: &str) -> Result<Route, CommandError> {
-    let found = engine.directory().read().route(reference).cloned();
-    found.ok_or_else(|| CommandError::NotFound {
-        object: Object::Route,
-        reference: reference.chars().take(100).collect(),
-    })
-}
-
 /// Removes a route.
 pub(super) async fn remove(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     Path(reference): Path<String>,
     Form(given): Form<Sure>,
-) -> Response {
+) -> PageResult {
     if !given.is_given() {
-        let text = "Select the confirmation checkbox to delete this route.";
-        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
+        return Ok(unconfirmed("route"));
     }
-    let engine = &pages.site.engine;
-    match engine.remove_route(by(&user), &reference).await {
-        Ok(()) => see_other(LIST),
-        Err(error) => no(&error),
-    }
+    let request = v1::DeleteRouteRequest {
+        r#ref: reference,
+        ..Default::default()
+    };
+    api::route::delete(&ctx, request).await?;
+    Ok(see_other(LIST))
 }

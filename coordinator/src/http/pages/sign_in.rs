@@ -13,14 +13,12 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use serde::Deserialize;
 use vigilmon_common::public_url::BasePath;
-use vigilmon_common::time::Time;
 use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
 
 use super::guard::{cookie_name, cookies, is_cookie_secure, own_path, user};
 use super::{Pages, failed, refused, see_other};
-use crate::http::{Peer, Site};
-use crate::store::Role;
-use crate::web_sessions::Permissions;
+use crate::api::access::session::TokenRejected;
+use crate::http::Peer;
 
 /// How another link is made.
 const ANOTHER: &str = "Run `vigilmon sign-in` to get a new link, or sign in with an API token.";
@@ -76,25 +74,21 @@ pub(super) async fn by_token(
     headers: HeaderMap,
     Form(given): Form<Given>,
 ) -> Response {
-    let site = &pages.site;
-    let now = site.engine.clock().now();
     let to = own_path(&given.to);
-    let Some(token) = site.engine.api_token(given.token.trim()) else {
-        return not_signed_in(site, peer, now, || {
+    let rejected = |problem| form(&pages, StatusCode::UNPROCESSABLE_ENTITY, to, problem);
+    match pages.sessions.sign_in(given.token.trim()) {
+        Ok((token, secret)) => {
+            tracing::info!(%peer, %token, "signed in with a token");
+            signed_in(&pages, &headers, &secret, to)
+        }
+        Err(TokenRejected::Unknown) => not_signed_in(&pages, peer, || {
             tracing::info!(%peer, "sign-in rejected: unknown token");
-            let problem = "This token is unknown, expired or revoked.";
-            form(&pages, StatusCode::UNPROCESSABLE_ENTITY, to, problem)
-        });
-    };
-    if token.role == Role::Ingest {
-        let problem = "This token can only send heartbeat pings. It cannot be used to sign in.";
-        return form(&pages, StatusCode::UNPROCESSABLE_ENTITY, to, problem);
+            rejected("This token is unknown, expired or revoked.")
+        }),
+        Err(TokenRejected::IngestOnly) => {
+            rejected("This token can only send heartbeat pings. It cannot be used to sign in.")
+        }
     }
-    let secret = site
-        .web_sessions
-        .begin(Permissions::of(&token, token.role), now);
-    tracing::info!(%peer, token = %token.id, "signed in with a token");
-    signed_in(&pages, &headers, &secret, to)
 }
 
 /// Shows the button that follows a link, if the link is good.
@@ -104,10 +98,8 @@ pub(super) async fn link(
     Path(link): Path<String>,
     Query(back): Query<Back>,
 ) -> Response {
-    let site = &pages.site;
-    let now = site.engine.clock().now();
-    if let Err(why) = site.web_sessions.look(&link, now) {
-        return not_signed_in(site, peer, now, || bad_link(why));
+    if let Err(why) = pages.sessions.check_link(&link) {
+        return not_signed_in(&pages, peer, || bad_link(why));
     }
     let to = own_path(&back.to);
     let base = &pages.base;
@@ -125,22 +117,19 @@ pub(super) async fn by_link(
     headers: HeaderMap,
     Form(back): Form<Back>,
 ) -> Response {
-    let site = &pages.site;
-    let now = site.engine.clock().now();
-    match site.web_sessions.follow(&link, now) {
+    match pages.sessions.follow_link(&link) {
         Ok(secret) => {
             tracing::info!(%peer, "signed in with a link");
             signed_in(&pages, &headers, &secret, own_path(&back.to))
         }
-        Err(why) => not_signed_in(site, peer, now, || bad_link(why)),
+        Err(why) => not_signed_in(&pages, peer, || bad_link(why)),
     }
 }
 
 /// Signs out.
 pub(super) async fn out(State(pages): State<Pages>, headers: HeaderMap) -> Response {
-    let site = &pages.site;
-    for secret in cookies(&headers, &site.public_url) {
-        site.web_sessions.end(secret);
+    for secret in cookies(&headers, &pages.public_url) {
+        pages.sessions.sign_out(secret);
     }
     with_cookie(see_other("/sign-in"), &pages, &headers, "", 0)
 }
@@ -149,14 +138,11 @@ fn signed_in(pages: &Pages, headers: &HeaderMap, secret: &str, to: &str) -> Resp
     with_cookie(see_other(to), pages, headers, secret, SESSION_FOR.as_secs())
 }
 
-/// Counts a sign-in that failed, and answers why; who failed too often is only told to wait.
-fn not_signed_in(site: &Site, peer: IpAddr, now: Time, why: impl FnOnce() -> Response) -> Response {
-    match site.web_sessions.may_try(peer, now) {
+/// Counts a failed sign-in, and responds with the reason unless the peer is rate-limited.
+fn not_signed_in(pages: &Pages, peer: IpAddr, why: impl FnOnce() -> Response) -> Response {
+    match pages.sessions.count_failure(peer) {
+        Ok(()) => why(),
         Err(wait) => too_often(wait),
-        Ok(()) => {
-            site.web_sessions.failed(peer, now);
-            why()
-        }
     }
 }
 
@@ -167,7 +153,7 @@ fn with_cookie(
     secret: &str,
     seconds: u64,
 ) -> Response {
-    let public_url = &pages.site.public_url;
+    let public_url = &pages.public_url;
     let name = cookie_name(public_url);
     // Lax: a link in a message must find the session.
     let path = pages.base.link("/");

@@ -5,7 +5,7 @@ use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence;
 
 use super::format::When;
-use crate::engine::Handle;
+use crate::api::Viewer;
 
 /// The most silences that a page lists.
 const LISTED_MAX: usize = 5;
@@ -29,13 +29,13 @@ pub(super) struct Banner {
 impl Silences {
     /// All active silences, or those that match one monitor or heartbeat. The caller must
     /// not hold the directory lock.
-    pub(super) fn active(engine: &Handle, of: Option<Watched<'_>>) -> Self {
-        let routing = engine.routing();
-        let mut active = silence::active(&routing, engine.clock().now());
+    pub(super) fn active(ctx: &Viewer, of: Option<Watched<'_>>) -> Self {
+        let routing = ctx.routing();
+        let mut active = silence::active(&routing, ctx.now());
         if let Some(one) = of {
             active.retain(|(silence, _)| concerns(silence, one.name, one.labels, one.severity));
         } else {
-            let directory = engine.directory().read();
+            let directory = ctx.resources();
             active.retain(|(silence, _)| directory.can_match(&silence.monitors));
         }
         let listed = active

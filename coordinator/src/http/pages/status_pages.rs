@@ -1,18 +1,17 @@
 //! Status pages as editors see them: which there are and how each stands. Their readers see them at `/status/SLUG`,
 //! without signing in.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
 use vigilmon_common::plural::counted;
-use vigilmon_common::status_page::{PublicStatus, StatusPage, open_notice};
+use vigilmon_common::status_page::{PublicStatus, open_notice};
 
 use super::{Frame, Pages, Wanted};
-use crate::engine::PublicPage;
-use crate::http::Site;
-use crate::web_sessions::SignedIn;
+use crate::api::{PublicPage, Viewer};
 
 pub(super) mod form;
 pub(super) mod one;
@@ -33,15 +32,15 @@ struct Row {
 }
 
 impl Row {
-    fn of(site: &Site, one: &PublicPage) -> Self {
+    fn of(ctx: &Viewer, one: &PublicPage) -> Self {
         let page = &one.page;
-        let standing = site.engine.standing(&page.watched());
+        let standing = ctx.standing(&page.watched());
         let statuses: Vec<_> = standing.iter().flatten().map(|one| one.status).collect();
         let has_open_notice = open_notice(&one.posts).is_some();
         Self {
-            path: path(page),
+            path: path(page.id),
             title: page.title.clone(),
-            url: page.url(site.public_url.as_str()),
+            url: page.url(ctx.public_url()),
             status: PublicStatus::of_all(&statuses, has_open_notice).as_str(),
             has_open_notice,
             entries: entries(&statuses),
@@ -57,13 +56,13 @@ struct StatusPagesPage {
 }
 
 /// The list.
-pub(super) async fn page(State(pages): State<Pages>, user: SignedIn, wanted: Wanted) -> Response {
-    let frame = Frame::new(&pages, &user, "status-pages", "Status pages");
+pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
+    let frame = Frame::new(&pages, &ctx, "status-pages", "Status pages");
     let all: Vec<Arc<PublicPage>> = {
-        let directory = pages.site.engine.directory().read();
+        let directory = ctx.resources();
         directory.status_pages().values().cloned().collect()
     };
-    let mut rows: Vec<Row> = all.iter().map(|one| Row::of(&pages.site, one)).collect();
+    let mut rows: Vec<Row> = all.iter().map(|one| Row::of(&ctx, one)).collect();
     rows.sort_by(|a, b| a.title.cmp(&b.title));
     let page = StatusPagesPage { frame, rows };
     wanted.answer(&page.frame, &page, &page.as_main())
@@ -81,8 +80,8 @@ fn entries(statuses: &[PublicStatus]) -> String {
 }
 
 /// The address at which a page is managed.
-fn path(page: &StatusPage) -> String {
-    format!("{LIST}/{}", page.id)
+fn path(id: impl Display) -> String {
+    format!("{LIST}/{id}")
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
-use crate::engine::UptimeLately;
+use crate::api::UptimeLately;
 
 /// The spans of [`LATELY`] for people.
 pub(super) const SPANS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];

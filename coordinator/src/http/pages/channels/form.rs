@@ -1,29 +1,23 @@
 //! The form of a channel, for a new one or one that is edited. Where it leads is a secret: it is shown as `…`, and
 //! stays when that comes back. A signing secret that was made is shown once.
 
-use std::sync::Arc;
-
 use askama::Template;
 use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use vigilmon_common::notify::channel::{Channel, ChannelOptions};
+use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::service::Service;
-use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::channel_to_wire;
+use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::CHANNEL;
 use vigilmon_proto::v1;
 
-use super::one::find;
 use super::{LIST, path};
-use crate::channels::name;
-use crate::engine::CommandError;
+use crate::api::{self, Editor};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look, title};
-use crate::http::pages::form_page::{About, Asking, FILL, Link, Stored, by, unknown_kind, version};
-use crate::http::pages::guard::Editor;
-use crate::http::pages::{Frame, Pages, Wanted, no, see_other};
-use crate::web_sessions::SignedIn;
+use crate::http::pages::form_page::{About, Asking, FILL, Link, Stored, version};
+use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unknown};
 
 static LAYOUT: Layout = Layout {
     groups: &[
@@ -101,31 +95,31 @@ fn kinds() -> impl Iterator<Item = &'static str> {
 /// The empty form.
 pub(crate) async fn new(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(kind): Path<String>,
 ) -> Response {
     match kinds().find(|known| *known == kind) {
-        Some(kind) => asking(&pages, &user, wanted, kind, None).begin(),
-        None => unknown_kind("channel"),
+        Some(kind) => asking(&pages, &ctx, wanted, kind, None).begin(),
+        None => unknown("channel type"),
     }
 }
 
 /// Saves a new one.
 pub(crate) async fn add(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(kind): Path<String>,
     Posted(sent): Sent,
-) -> Response {
+) -> PageResult {
     let Some(kind) = kinds().find(|known| *known == kind) else {
-        return unknown_kind("channel");
+        return Ok(unknown("channel type"));
     };
-    let asking = asking(&pages, &user, wanted, kind, None);
+    let asking = asking(&pages, &ctx, wanted, kind, None);
     let mut given = Given::sent(sent);
     if given.take("do").as_deref() == Some(FILL) {
-        return asking.answer(&given, &Problems::none());
+        return Ok(asking.answer(&given, &Problems::none()));
     }
     take(asking, None, given).await
 }
@@ -133,41 +127,31 @@ pub(crate) async fn add(
 /// The form, filled with what a channel is.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    match find(&pages.site.engine, &reference) {
-        Ok(channel) => {
-            let kind = channel.kind.as_str();
-            asking(&pages, &user, wanted, kind, Some(&channel)).begin()
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let channel = api::channel::find(&ctx, &reference)?;
+    Ok(asking(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel)).begin())
 }
 
 /// Saves what was edited, unless somebody else saved it meanwhile.
 pub(crate) async fn save(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
-) -> Response {
-    match find(&pages.site.engine, &reference) {
-        Ok(channel) => {
-            let kind = channel.kind.as_str();
-            let asking = asking(&pages, &user, wanted, kind, Some(&channel));
-            take(asking, Some(channel), Given::sent(sent)).await
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let channel = api::channel::find(&ctx, &reference)?;
+    let asking = asking(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel));
+    take(asking, Some(channel), Given::sent(sent)).await
 }
 
 /// The form of a new channel, or of a stored one.
 fn asking<'a>(
     pages: &'a Pages,
-    user: &'a SignedIn,
+    ctx: &'a Editor,
     wanted: Wanted,
     kind: &'static str,
     edited: Option<&Channel>,
@@ -180,11 +164,12 @@ fn asking<'a>(
     };
     Asking {
         pages,
-        user,
+        ctx,
         wanted,
         here: "alerts",
         list: Link::to(LIST, "Channels"),
         can_try: false,
+        load: |ctx, id| Ok(stored(&api::channel::find(ctx, id)?)),
         form: Form {
             table: &CHANNEL,
             kind,
@@ -204,121 +189,113 @@ fn asking<'a>(
 
 fn stored(channel: &Channel) -> Stored<v1::Channel> {
     Stored {
+        id: channel.id.to_string(),
         name: channel.name.to_string(),
         // Secrets masked, its fallback by id.
         message: channel_to_wire(channel, "", &|_| None),
         version: channel.version,
-        page: path(channel),
-        form: format!("{}/edit", path(channel)),
+        page: path(channel.id),
+        form: format!("{}/edit", path(channel.id)),
     }
 }
 
-async fn take(asking: Asking<'_, v1::Channel>, edited: Option<Channel>, given: Given) -> Response {
+async fn take(
+    asking: Asking<'_, v1::Channel>,
+    edited: Option<Channel>,
+    given: Given,
+) -> PageResult {
     // Saving a disabled channel enables it again.
     if edited
         .as_ref()
         .is_some_and(|channel| channel.disabled.is_none())
         && let Some(response) = asking.skip_untouched(&given)
     {
-        return response;
+        return Ok(response);
     }
-    let engine = &asking.pages.site.engine;
-    let now = |edited: &Channel| find(engine, &edited.id.to_string()).map(|one| stored(&one));
     let mut problems = Problems::none();
     let channel = asking.read(&given, &mut problems);
-    if let Some(edited) = &edited
-        && problems.is_empty()
-        && asking.is_late(&given)
-    {
-        return asking.too_late(given, &channel, now(edited));
+    if problems.is_empty() && asking.is_late(&given) {
+        return asking.too_late(given, &channel);
     }
-    let saved = saved(&asking, edited.as_ref(), &given, &channel, problems).await;
-    let (saved, made) = match (saved, &edited) {
-        (Ok(saved), _) => saved,
-        (Err(CommandError::Conflict { .. }), Some(edited)) => {
-            return asking.too_late(given, &channel, now(edited));
-        }
-        (Err(error), _) => return asking.refused(&given, error),
+    let named = v1::Channel {
+        name: given.one("name").trim().to_owned(),
+        etag: version(&given).to_string(),
+        ..channel.clone()
     };
-    let Some(secret) = made else {
-        return after_save(&asking, edited.as_ref(), &saved);
-    };
-    let page = MadeSecretPage {
-        frame: Frame::new(asking.pages, asking.user, "alerts", "Signing secret"),
-        path: path(&saved),
-        name: saved.name.to_string(),
-        secret,
-    };
-    asking.wanted.answer(&page.frame, &page, &page.as_main())
+    match submit(asking.ctx, edited.as_ref(), named, problems).await {
+        Ok(saved) => Ok(after_save(&asking, edited.as_ref(), saved)),
+        Err(error) => asking.refused(given, &channel, error),
+    }
 }
 
-/// Redirects to the channel, unless the change leaves alerts open that the user must resolve.
+async fn submit(
+    ctx: &Editor,
+    edited: Option<&Channel>,
+    channel: v1::Channel,
+    problems: Problems,
+) -> api::Result<v1::Channel> {
+    let channel = Some(channel);
+    let Some(edited) = edited else {
+        let request = v1::CreateChannelRequest {
+            channel,
+            ..Default::default()
+        };
+        api::combine(
+            problems,
+            api::channel::validate_create(ctx, request.clone()).await,
+        )?;
+        return api::channel::create(ctx, request).await;
+    };
+    // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
+    let paths = ["name", "service", "fallback", "time_zone"]
+        .map(str::to_owned)
+        .into();
+    let request = v1::UpdateChannelRequest {
+        r#ref: edited.id.to_string(),
+        channel,
+        update_mask: Some(prost_types::FieldMask { paths }),
+        ..Default::default()
+    };
+    api::combine(
+        problems,
+        api::channel::validate_update(ctx, request.clone()).await,
+    )?;
+    api::channel::update(ctx, request).await
+}
+
+/// Redirects to the channel, unless there is a generated secret or a warning to show.
 fn after_save(
     asking: &Asking<'_, v1::Channel>,
     former: Option<&Channel>,
-    saved: &Channel,
+    saved: v1::Channel,
 ) -> Response {
-    let open = asking.pages.site.engine.incidents(true);
-    let open = open.iter().map(Arc::as_ref);
-    let Some(warning) = former.and_then(|it| it.stranded_alerts_warning(&saved.kind, open)) else {
-        return see_other(&path(saved));
+    let frame = |title| Frame::new(asking.pages, asking.ctx, "alerts", title);
+    let (path, name) = (path(&saved.id), saved.name);
+    if let Some(v1::channel::Kind::Webhook(webhook)) = saved.kind
+        && webhook.secret != MASK
+    {
+        let (frame, secret) = (frame("Signing secret"), webhook.secret);
+        let page = MadeSecretPage {
+            frame,
+            path,
+            name,
+            secret,
+        };
+        return asking.wanted.answer(&page.frame, &page, &page.as_main());
+    }
+    let warning = former.and_then(|former| {
+        let current = api::channel::find(asking.ctx, &saved.id).ok()?;
+        api::channel::stranded_alerts_warning(asking.ctx, former, &current)
+    });
+    let Some(warning) = warning else {
+        return see_other(&path);
     };
+    let frame = frame("Channel saved");
     let page = SavedWithWarningPage {
-        frame: Frame::new(asking.pages, asking.user, "alerts", "Channel saved"),
-        path: path(saved),
-        name: saved.name.to_string(),
+        frame,
+        path,
+        name,
         warning,
     };
     asking.wanted.answer(&page.frame, &page, &page.as_main())
-}
-
-/// Saves it; with a signing secret that was made for it.
-async fn saved(
-    asking: &Asking<'_, v1::Channel>,
-    edited: Option<&Channel>,
-    given: &Given,
-    channel: &v1::Channel,
-    mut problems: Problems,
-) -> Result<(Channel, Option<String>), CommandError> {
-    let site = &asking.pages.site;
-    let name = name(given.one("name").trim(), &mut problems);
-    let time_zone = Some(Zone::parse(&channel.time_zone, &mut problems));
-    let kind = edited.map(|edited| edited.kind.clone());
-    let sealed = site
-        .channels
-        .seal_waiting(channel.kind.clone(), kind, &mut problems);
-    let sealed = sealed.await?;
-    let (Some(name), Some((kind, made)), true) = (name, sealed, problems.is_empty()) else {
-        return Err(problems.into());
-    };
-    let (engine, by, fallback) = (&site.engine, by(asking.user), channel.fallback.clone());
-    let saved = match edited {
-        Some(edited) => {
-            let id = edited.id.to_string();
-            let (name, kind, fallback) = (Some(name), Some(kind), Some(fallback));
-            let options = ChannelOptions {
-                fallback,
-                time_zone,
-            };
-            let version = Some(version(given));
-            engine
-                .update_channel(by, &id, name, kind, options, version)
-                .await?
-        }
-        None => {
-            let fallback = Some(fallback).filter(|fallback| !fallback.is_empty());
-            engine
-                .create_channel(
-                    by,
-                    name,
-                    kind,
-                    ChannelOptions {
-                        fallback,
-                        time_zone,
-                    },
-                )
-                .await?
-        }
-    };
-    Ok((saved, made))
 }

@@ -3,21 +3,15 @@
 use std::time::Duration;
 
 use axum::Form;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::Response;
+use axum::extract::Path;
 use serde::Deserialize;
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::PingToken;
+use vigilmon_proto::v1;
 
-use super::super::guard::Editor;
 use super::super::heartbeats::path;
-use super::super::{Pages, no, refused, see_other};
-use crate::engine::{Actor, CommandError};
-use crate::token;
-
-/// How long the former ping URL counts, where the form says nothing.
-const OVERLAP: Duration = Duration::from_hours(24);
+use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
+use crate::api::{self, Editor};
 
 /// What a form of the page sends.
 #[derive(Deserialize)]
@@ -30,63 +24,52 @@ pub(crate) struct OperatorAction {
 
 /// Somebody does something to a heartbeat.
 pub(crate) async fn act(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
     Form(given): Form<OperatorAction>,
-) -> Response {
-    let site = &pages.site;
-    let engine = &site.engine;
-    let heartbeat = match engine.heartbeat(&reference) {
-        Ok(heartbeat) => heartbeat,
-        Err(error) => return no(&error),
-    };
-    let id = heartbeat.id;
-    let by = Actor { name: user.name() };
-    // By its id: its name may change hands meanwhile.
-    let own = id.to_string();
-    let done: Result<(), CommandError> = match action.as_str() {
-        "pause" => engine.pause_heartbeat(by, &own, true).await.map(drop),
-        "resume" => engine.pause_heartbeat(by, &own, false).await.map(drop),
+) -> PageResult {
+    let heartbeat = ctx.heartbeat(&reference)?;
+    let (project, r#ref) = (String::new(), heartbeat.id.to_string());
+    match action.as_str() {
+        "pause" => {
+            api::heartbeat::pause(&ctx, v1::PauseHeartbeatRequest { project, r#ref }).await?
+        }
+        "resume" => {
+            api::heartbeat::resume(&ctx, v1::ResumeHeartbeatRequest { project, r#ref }).await?
+        }
         "rotate" => {
-            let Ok(overlap) = read_overlap(&given.overlap) else {
-                return unprocessable("The overlap is not a valid duration.");
+            let overlap = Some(given.overlap.trim()).filter(|text| !text.is_empty());
+            let Ok(overlap) = overlap.map(duration::parse).transpose() else {
+                return Ok(unprocessable("The overlap is not a valid duration."));
             };
-            let now = engine.clock().now();
-            let is_good = |token: &PingToken| token.until.is_some() && token.is_good(now);
-            let ends_both = overlap.is_zero() && heartbeat.tokens.iter().any(is_good);
+            let is_good = |token: &PingToken| token.until.is_some() && token.is_good(ctx.now());
+            let ends_both = overlap == Some(Duration::ZERO) && heartbeat.tokens.iter().any(is_good);
             if ends_both && given.sure != "yes" {
-                return unprocessable("Select the confirmation checkbox to revoke both ping URLs.");
+                return Ok(unprocessable(
+                    "Select the confirmation checkbox to revoke both ping URLs.",
+                ));
             }
-            let (_, token) = token::for_pings(&site.key);
-            let done = engine.rotate_ping_token(by, &own, token, Some(overlap));
-            done.await.map(drop)
+            let overlap = overlap.map(vigilmon_proto::convert::duration);
+            api::heartbeat::rotate_token(
+                &ctx,
+                v1::RotateTokenRequest {
+                    project,
+                    r#ref,
+                    overlap,
+                },
+            )
+            .await?
         }
-        "remove" if given.sure != "yes" => {
-            return unprocessable("Select the confirmation checkbox to delete this heartbeat.");
+        "remove" if given.sure != "yes" => return Ok(unconfirmed("heartbeat")),
+        "remove" => {
+            let request = v1::DeleteHeartbeatRequest {
+                r#ref,
+                ..Default::default()
+            };
+            api::heartbeat::delete(&ctx, request).await?;
+            return Ok(see_other("/heartbeats"));
         }
-        "remove" => match engine.remove_heartbeat(by, &own, None).await {
-            Ok(()) => return see_other("/heartbeats"),
-            Err(error) => Err(error),
-        },
-        _ => {
-            let (title, text) = ("Not found", "Unknown action.");
-            return refused(StatusCode::NOT_FOUND, title, text, "");
-        }
+        _ => return Ok(unknown("action")),
     };
-    match done {
-        Ok(()) => see_other(&path(id)),
-        Err(error) => no(&error),
-    }
-}
-
-fn read_overlap(text: &str) -> Result<Duration, duration::InvalidDuration> {
-    match text.trim() {
-        "" => Ok(OVERLAP),
-        text => duration::parse(text),
-    }
-}
-
-fn unprocessable(text: &str) -> Response {
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
+    Ok(see_other(&path(heartbeat.id)))
 }

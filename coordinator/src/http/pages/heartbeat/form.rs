@@ -11,17 +11,16 @@ use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, Spell
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::heartbeat::draft_from_wire;
+use vigilmon_proto::v1;
 
 use super::super::fields::{Over, Sent, with_its_field};
-use super::super::form_page::{Link, by, of_fields};
-use super::super::guard::Editor;
+use super::super::form_page::{Link, of_fields};
 use super::super::heartbeats::path;
 use super::super::monitor::form::HEARTBEAT_PATH;
-use super::super::{Frame, Pages, Wanted, monitor, no, see_other};
+use super::super::{Frame, PageResult, Pages, Wanted, monitor, see_other};
 use super::given::Given;
-use crate::engine::{CommandError, Directory};
-use crate::token;
-use crate::web_sessions::SignedIn;
+use crate::api::{self, ApiError, Editor, Resources, Viewer};
 
 /// The fields of the form, in its order.
 const FIELDS: [&str; 9] = [
@@ -59,7 +58,7 @@ struct FormPage {
 }
 
 impl FormPage {
-    fn new(frame: Frame, edited: Option<Edited>, given: Given, directory: &Directory) -> Self {
+    fn new(frame: Frame, edited: Option<Edited>, given: Given, directory: &Resources) -> Self {
         let zones = jiff::tz::db().available();
         let channels = directory.channel_names().into_iter().map(|(name, id)| {
             let id = id.to_string();
@@ -82,17 +81,17 @@ impl FormPage {
         }
     }
 
-    fn of(pages: &Pages, user: &SignedIn, heartbeat: Option<&Heartbeat>, given: Given) -> Self {
+    fn of(pages: &Pages, ctx: &Viewer, heartbeat: Option<&Heartbeat>, given: Given) -> Self {
         let title = heartbeat.map_or_else(
             || "New heartbeat".to_owned(),
             |heartbeat| format!("Edit {}", heartbeat.spec.name),
         );
-        let frame = Frame::new(pages, user, "heartbeats", &title);
-        let directory = pages.site.engine.directory().read();
+        let frame = Frame::new(pages, ctx, "heartbeats", &title);
+        let directory = ctx.resources();
         let edited = heartbeat.map(|heartbeat| Edited {
             path: path(heartbeat.id),
             name: heartbeat.spec.name.to_string(),
-            by_slug: directory.ping_key().is_some(),
+            by_slug: directory.has_ping_key(),
         });
         Self::new(frame, edited, given, &directory)
     }
@@ -151,133 +150,125 @@ impl FormPage {
 }
 
 /// The empty form.
-pub(crate) async fn page(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
-    wanted: Wanted,
-) -> Response {
-    let page = FormPage::of(&pages, &user, None, Given::default());
+pub(crate) async fn page(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
+    let page = FormPage::of(&pages, &ctx, None, Given::default());
     page.answer(StatusCode::OK, &wanted)
 }
 
 /// Saves a new one; its page shows the ping URL then.
 pub(crate) async fn add(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Form(sent): Sent,
-) -> Response {
-    let given = Given::read(sent);
-    let engine = &pages.site.engine;
-    let saved = match given.draft() {
-        Ok(draft) => {
-            let (_, token) = token::for_pings(&pages.site.key);
-            engine.create_heartbeat(by(&user), draft, token).await
-        }
-        Err(problems) => Err(problems.into()),
-    };
-    match saved {
-        Ok(heartbeat) => see_other(&path(heartbeat.id)),
-        Err(error) => Asked {
-            pages: &pages,
-            user: &user,
-            wanted,
-        }
-        .again(None, given, error),
-    }
+) -> PageResult {
+    take(&pages, &ctx, &wanted, None, Given::read(sent)).await
 }
 
 /// The form, filled with what a heartbeat is.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    let heartbeat = match pages.site.engine.heartbeat(&reference) {
-        Ok(heartbeat) => heartbeat,
-        Err(error) => return no(&error),
-    };
+) -> PageResult {
+    let heartbeat = ctx.heartbeat(&reference)?;
     let given = Given::of(&heartbeat);
-    let page = FormPage::of(&pages, &user, Some(&heartbeat), given);
-    page.answer(StatusCode::OK, &wanted)
+    let page = FormPage::of(&pages, &ctx, Some(&heartbeat), given);
+    Ok(page.answer(StatusCode::OK, &wanted))
 }
 
 /// Saves what was edited, unless somebody else saved it meanwhile.
 pub(crate) async fn save(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
     Form(sent): Sent,
-) -> Response {
-    let engine = &pages.site.engine;
-    let found = match engine.heartbeat(&reference) {
-        Ok(found) => found,
-        Err(error) => return no(&error),
-    };
-    let asked = Asked {
-        pages: &pages,
-        user: &user,
-        wanted,
-    };
-    let given = Given::read(sent);
-    let draft = match given.draft() {
-        Ok(draft) => given.keep_untouched(draft, &found),
-        Err(problems) => return asked.again(Some(&found), given, problems.into()),
-    };
-    // By its id: its name may change hands meanwhile.
-    let own = found.id.to_string();
-    let (version, whole) = (Some(given.version), draft.clone());
-    let saved = engine.update_heartbeat(by(&user), &own, version, |_| Ok(whole));
-    match saved.await {
-        Ok(heartbeat) => see_other(&path(heartbeat.id)),
-        Err(CommandError::Conflict { .. }) => asked.too_late(&own, given, &draft),
-        Err(error) => asked.again(Some(&found), given, error),
-    }
+) -> PageResult {
+    let stored = ctx.heartbeat(&reference)?;
+    take(&pages, &ctx, &wanted, Some(&stored), Given::read(sent)).await
 }
 
-/// Who asks for what, where a form is to be shown again.
-struct Asked<'a> {
-    pages: &'a Pages,
-    user: &'a SignedIn,
-    wanted: Wanted,
-}
-
-impl Asked<'_> {
-    /// The form with what is wrong, where that is about fields.
-    fn again(&self, edited: Option<&Heartbeat>, given: Given, error: CommandError) -> Response {
-        let problems = match of_fields(error) {
-            Ok(problems) => problems,
-            Err(error) => return no(&error),
-        };
-        let page = FormPage::of(self.pages, self.user, edited, given);
-        let page = FormPage { problems, ..page };
-        page.answer(StatusCode::UNPROCESSABLE_ENTITY, &self.wanted)
+/// Saves the form, or shows it again with its problems or with the changes that someone else saved.
+async fn take(
+    pages: &Pages,
+    ctx: &Editor,
+    wanted: &Wanted,
+    stored: Option<&Heartbeat>,
+    given: Given,
+) -> PageResult {
+    let mut problems = Problems::none();
+    let mut spec = given.spec(&mut problems);
+    if let Some(stored) = stored {
+        given.keep_untouched(&mut spec, stored);
     }
-
-    /// The form with what saving it all the same would change: somebody was faster.
-    fn too_late(&self, id: &str, given: Given, draft: &HeartbeatDraft) -> Response {
-        let engine = &self.pages.site.engine;
-        let stored = match engine.heartbeat(id) {
-            Ok(stored) => stored,
-            Err(error) => return no(&error),
-        };
-        let over = over(&stored.spec, draft, &engine.directory().read());
-        if over.is_empty() {
-            // Whoever was faster saved the same.
-            return see_other(&path(stored.id));
+    match (
+        submit(ctx, stored, &given, spec.clone(), problems).await,
+        stored,
+    ) {
+        (Ok(saved), _) => Ok(see_other(&path(saved.id))),
+        (Err(ApiError::Conflict { .. }), Some(stored)) => {
+            let stored = ctx.heartbeat(&stored.id.to_string())?;
+            let draft = draft_from_wire(given.name.trim(), &spec)?;
+            let over = over(&stored.spec, &draft, &ctx.resources());
+            if over.is_empty() {
+                // The other user saved the same values.
+                return Ok(see_other(&path(stored.id)));
+            }
+            let version = stored.version;
+            let page = FormPage::of(pages, ctx, Some(&stored), Given { version, ..given });
+            Ok(FormPage { over, ..page }.answer(StatusCode::CONFLICT, wanted))
         }
-        let version = stored.version;
-        let given = Given { version, ..given };
-        let page = FormPage::of(self.pages, self.user, Some(&stored), given);
-        let page = FormPage { over, ..page };
-        page.answer(StatusCode::CONFLICT, &self.wanted)
+        (Err(error), _) => {
+            let problems = of_fields(error)?;
+            let page = FormPage::of(pages, ctx, stored, given);
+            Ok(FormPage { problems, ..page }.answer(StatusCode::UNPROCESSABLE_ENTITY, wanted))
+        }
     }
+}
+
+async fn submit(
+    ctx: &Editor,
+    stored: Option<&Heartbeat>,
+    given: &Given,
+    spec: v1::HeartbeatSpec,
+    problems: Problems,
+) -> api::Result<v1::Heartbeat> {
+    let name = given.name.trim();
+    let heartbeat = Some(v1::Heartbeat {
+        name: name.to_owned(),
+        etag: given.version.to_string(),
+        spec: Some(spec),
+        ..Default::default()
+    });
+    // An update without a name would keep the stored one. Creating reports the missing name.
+    let Some(stored) = stored.filter(|_| !name.is_empty()) else {
+        let request = v1::CreateHeartbeatRequest {
+            heartbeat,
+            ..Default::default()
+        };
+        api::combine(
+            problems,
+            api::heartbeat::validate_create(ctx, request.clone()).await,
+        )?;
+        return api::heartbeat::create(ctx, request).await;
+    };
+    let r#ref = stored.id.to_string();
+    let request = v1::UpdateHeartbeatRequest {
+        r#ref,
+        heartbeat,
+        ..Default::default()
+    };
+    api::combine(
+        problems,
+        api::heartbeat::validate_update(ctx, request.clone()).await,
+    )?;
+    api::heartbeat::update(ctx, request).await
 }
 
 /// What a draft would change of a heartbeat, in the words of the form.
-fn over(stored: &HeartbeatSpec, draft: &HeartbeatDraft, directory: &Directory) -> Vec<Over> {
+fn over(stored: &HeartbeatSpec, draft: &HeartbeatDraft, directory: &Resources) -> Vec<Over> {
     // What was checked against nothing that is known is good here too.
     let Ok(wanted) = draft.check(&Known::default()) else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! What the form of a heartbeat holds: as it was sent, as a draft, and made of what is stored.
+//! What the form of a heartbeat holds: as it was sent, as an API message, and made of what is stored.
 //!
 //! A form says everything: an empty field is the default, never "as it was".
 
@@ -6,12 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::duration;
-use vigilmon_common::heartbeat::{
-    CRON_GRACE_DEFAULT, Heartbeat, HeartbeatDraft, Schedule, TIME_ZONE_DEFAULT,
-};
+use vigilmon_common::heartbeat::{Heartbeat, Schedule};
 use vigilmon_common::monitor::Severity;
-use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::problem::Problems;
+use vigilmon_proto::v1::heartbeat_spec::Schedule as WireSchedule;
+use vigilmon_proto::{convert, v1};
 
 /// Stands in for a span that cannot be read, so that the rest of the draft can be checked.
 const SOME_SPAN: Duration = Duration::from_hours(1);
@@ -122,19 +121,14 @@ impl Given {
 
     /// Restores what the form cannot represent in fields that were not changed: spaces around label
     /// values, and the order of the channels.
-    pub(super) fn keep_untouched(
-        &self,
-        mut draft: HeartbeatDraft,
-        stored: &Heartbeat,
-    ) -> HeartbeatDraft {
+    pub(super) fn keep_untouched(&self, spec: &mut v1::HeartbeatSpec, stored: &Heartbeat) {
         let filled = Self::of(stored);
         if self.labels.lines().eq(filled.labels.lines()) {
-            draft.labels = Some(stored.spec.labels.clone());
+            spec.labels = stored.spec.labels.clone().into_iter().collect();
         }
         if BTreeSet::from_iter(&self.notify) == BTreeSet::from_iter(&filled.notify) {
-            draft.notify = Some(filled.notify);
+            spec.notify = filled.notify;
         }
-        draft
     }
 
     /// Whether something of the seldom wanted is given.
@@ -144,47 +138,46 @@ impl Given {
         said || self.alarm_before_first_ping || self.post_only || !self.notify.is_empty()
     }
 
-    /// The draft, every field of it set, or all that is wrong.
-    pub(super) fn draft(&self) -> Result<HeartbeatDraft, Problems> {
-        let mut problems = Problems::none();
+    /// The specification that was entered. Fields that cannot be parsed are added to `problems`.
+    pub(super) fn spec(&self, problems: &mut Problems) -> v1::HeartbeatSpec {
         let is_cron = self.kind == "cron";
         let mut span = |field: &'static str, text: &str| {
             let read = duration::parse(&some(text)?);
-            Some(read.unwrap_or_else(|error| {
+            Some(convert::duration(read.unwrap_or_else(|error| {
                 problems.add(field, error.to_string(), "");
                 SOME_SPAN
-            }))
+            })))
         };
         let every = (!is_cron).then(|| span("every", &self.every)).flatten();
-        let grace_default = if is_cron {
-            CRON_GRACE_DEFAULT
+        let (grace, max_run) = (span("grace", &self.grace), span("max_run", &self.max_run));
+        let schedule = if is_cron {
+            WireSchedule::Cron(v1::CronSchedule {
+                expression: self.cron.trim().to_owned(),
+                time_zone: self.tz.trim().to_owned(),
+            })
         } else {
-            Duration::ZERO
+            WireSchedule::Every(every.unwrap_or_else(|| {
+                problems.add("every", "an interval is required", "use 5m, 25h or 7d");
+                convert::duration(SOME_SPAN)
+            }))
         };
-        let grace = span("grace", &self.grace).unwrap_or(grace_default);
-        let max_run = span("max_run", &self.max_run).unwrap_or_default();
-        if !is_cron && every.is_none() {
-            // Of a form the remedy is not a flag.
-            problems.add("every", "an interval is required", "use 5m, 25h or 7d");
+        let severity = some(&self.severity).map_or(Ok(Severity::default()), |text| text.parse());
+        let severity = severity.unwrap_or_else(|_| {
+            let begins: String = self.severity.chars().take(REPEATED).collect();
+            let message = format!("`{begins}` is not a valid severity");
+            problems.add("severity", message, "use critical, warning or info");
+            Severity::default()
+        });
+        v1::HeartbeatSpec {
+            schedule: Some(schedule),
+            grace,
+            max_run,
+            alarm_before_first_ping: self.alarm_before_first_ping,
+            post_only: self.post_only,
+            severity: v1::Severity::from(severity).into(),
+            labels: labels(&self.labels, problems).into_iter().collect(),
+            notify: self.notify.clone(),
         }
-        let tz = some(&self.tz).unwrap_or_else(|| TIME_ZONE_DEFAULT.to_owned());
-        let draft = HeartbeatDraft {
-            name: some(&self.name),
-            every: (!is_cron).then(|| every.unwrap_or(SOME_SPAN)),
-            cron: is_cron.then(|| self.cron.trim().to_owned()),
-            tz: is_cron.then_some(tz),
-            grace: Some(grace),
-            max_run: Some(max_run),
-            alarm_before_first_ping: Some(self.alarm_before_first_ping),
-            post_only: Some(self.post_only),
-            severity: some(&self.severity),
-            labels: Some(labels(&self.labels, &mut problems)),
-            notify: Some(self.notify.clone()),
-        };
-        if let Err(more) = draft.check(&Known::default()) {
-            problems.extend(more);
-        }
-        problems.or(draft)
     }
 }
 

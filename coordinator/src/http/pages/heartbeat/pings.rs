@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse;
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, Signal};
 use vigilmon_common::plural::counted;
@@ -13,8 +13,8 @@ use vigilmon_common::plural::counted;
 use super::super::format::{When, ran};
 use super::super::heartbeats::path;
 use super::super::phases::{Bars, Drawn, share, utc};
-use super::super::{Pages, no, refused};
-use crate::web_sessions::SignedIn;
+use super::super::{PageResult, Pages, refused};
+use crate::api::Viewer;
 
 /// How many characters from the end of a body the page shows. A link leads to the whole body.
 const EXCERPT: usize = 2000;
@@ -187,30 +187,26 @@ pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
 /// All that is kept of a body, as it came: a text to look at, else bytes to save.
 pub(crate) async fn body(
     State(pages): State<Pages>,
-    _: SignedIn,
+    ctx: Viewer,
     Path((reference, number)): Path<(String, String)>,
-) -> Response {
-    let engine = &pages.site.engine;
-    let heartbeat = match engine.heartbeat(&reference) {
-        Ok(heartbeat) => heartbeat,
-        Err(error) => return no(&error),
-    };
+) -> PageResult {
+    let heartbeat = ctx.heartbeat(&reference)?;
     let found = match number.parse() {
-        Ok(number) => engine.ping_body(heartbeat.id, number).await,
-        Err(_) => Ok(None),
+        Ok(number) => ctx.ping_body(&heartbeat, number).await?,
+        Err(_) => None,
     };
-    match found {
-        Ok(Some(body)) if is_text(&body) => {
+    Ok(match found {
+        Some(body) if is_text(&body) => {
             ([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response()
         }
-        Ok(Some(body)) => {
+        Some(body) => {
             let headers = [
                 (CONTENT_TYPE, "application/octet-stream"),
                 (CONTENT_DISPOSITION, "attachment; filename=\"ping.bin\""),
             ];
             (headers, body).into_response()
         }
-        Ok(None) => refused(
+        None => refused(
             StatusCode::NOT_FOUND,
             "Not found",
             "No body is stored for this ping.",
@@ -219,8 +215,7 @@ pub(crate) async fn body(
                 pages.base.link(&path(heartbeat.id))
             ),
         ),
-        Err(error) => no(&error),
-    }
+    })
 }
 
 #[cfg(test)]

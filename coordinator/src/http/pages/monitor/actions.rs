@@ -1,15 +1,13 @@
 //! What editors do to a monitor on its page: pause, resume, removal.
 
 use axum::Form;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::Response;
+use axum::extract::Path;
 use serde::Deserialize;
+use vigilmon_proto::v1;
 
 use super::path;
-use crate::http::pages::form_page::by;
-use crate::http::pages::guard::Editor;
-use crate::http::pages::{Pages, no, refused, see_other};
+use crate::api::{self, Editor};
+use crate::http::pages::{PageResult, see_other, unconfirmed, unknown};
 
 /// What a form of the page sends.
 #[derive(Deserialize)]
@@ -26,36 +24,25 @@ impl Sure {
 
 /// Somebody does something to a monitor.
 pub(crate) async fn act(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
     Form(given): Form<Sure>,
-) -> Response {
-    let engine = &pages.site.engine;
-    let id = match engine.monitor(&reference) {
-        Ok(monitor) => monitor.id,
-        Err(error) => return no(&error),
-    };
-    // By its id: its name may change hands meanwhile.
-    let own = id.to_string();
-    let done = match action.as_str() {
-        "pause" => engine.pause_monitor(by(&user), &own, true).await.map(drop),
-        "resume" => engine.pause_monitor(by(&user), &own, false).await.map(drop),
-        "remove" if !given.is_given() => {
-            let text = "Select the confirmation checkbox to delete this monitor.";
-            return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
+) -> PageResult {
+    let id = ctx.monitor(&reference)?.id;
+    let (project, r#ref) = (String::new(), id.to_string());
+    match action.as_str() {
+        "pause" => api::monitor::pause(&ctx, v1::PauseMonitorRequest { project, r#ref }).await?,
+        "resume" => api::monitor::resume(&ctx, v1::ResumeMonitorRequest { project, r#ref }).await?,
+        "remove" if !given.is_given() => return Ok(unconfirmed("monitor")),
+        "remove" => {
+            let request = v1::DeleteMonitorRequest {
+                r#ref,
+                ..Default::default()
+            };
+            api::monitor::delete(&ctx, request).await?;
+            return Ok(see_other("/"));
         }
-        "remove" => match engine.remove_monitor(by(&user), &own, None).await {
-            Ok(()) => return see_other("/"),
-            Err(error) => Err(error),
-        },
-        _ => {
-            let text = "Unknown action.";
-            return refused(StatusCode::NOT_FOUND, "Not found", text, "");
-        }
+        _ => return Ok(unknown("action")),
     };
-    match done {
-        Ok(()) => see_other(&path(id)),
-        Err(error) => no(&error),
-    }
+    Ok(see_other(&path(id)))
 }

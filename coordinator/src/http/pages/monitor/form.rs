@@ -13,30 +13,21 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use vigilmon_common::assertion::white_space;
-use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
-use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::NAME_MAX;
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::convert::monitor::{draft_over, spec_to_edit};
-use vigilmon_proto::convert::spec::moved_secrets;
+use vigilmon_proto::convert::monitor::spec_to_edit;
 use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
 
 use super::layout::{self, KEYWORD};
 use super::path;
-use crate::engine::{CheckTarget, CommandError};
+use crate::api::{self, Editor};
 use crate::http::pages::check::{self, ROWS};
 use crate::http::pages::fields::{Form, Given, Sent, title};
-use crate::http::pages::form_page::{
-    About, Asking, FILL, FormPage, Link, Stored, add_new, by, unknown_kind, version,
-};
-use crate::http::pages::guard::Editor;
-use crate::http::pages::{Pages, Wanted, failed, no, see_other};
-use crate::web_sessions::SignedIn;
+use crate::http::pages::form_page::{About, Asking, FILL, FormPage, Link, Stored, version};
+use crate::http::pages::{PageResult, Pages, Wanted, failed, see_other, unknown};
 
-/// What a monitor is called that is tried before it has a name.
-const UNNAMED: &str = "check";
 /// The form of a heartbeat.
 pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
 /// The texts that a body must contain, and what its JSON must say.
@@ -119,107 +110,88 @@ impl Source {
             Self::Like(monitor) | Self::Edited(monitor) => monitor,
         }
     }
-
-    fn edited(&self) -> Option<MonitorId> {
-        match self {
-            Self::Like(_) => None,
-            Self::Edited(monitor) => Some(monitor.id),
-        }
-    }
 }
 
 /// The empty form.
 pub(crate) async fn new(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(sort): Path<String>,
 ) -> Response {
     match Sort::named(&sort) {
-        Some(sort) => asking(&pages, &user, wanted, sort, None).begin(),
-        None => unknown_kind("check"),
+        Some(sort) => asking(&pages, &ctx, wanted, sort, None).begin(),
+        None => unknown("check type"),
     }
 }
 
 /// The form for a new one, filled with what another one is.
 pub(crate) async fn duplicate(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    let monitor = match pages.site.engine.monitor(&reference) {
-        Ok(monitor) => monitor,
-        Err(error) => return no(&error),
-    };
+) -> PageResult {
+    let monitor = ctx.monitor(&reference)?;
     let like = Source::Like(Arc::clone(&monitor));
-    let asking = asking(&pages, &user, wanted, Sort::of(&monitor), Some(&like));
+    let asking = asking(&pages, &ctx, wanted, Sort::of(&monitor), Some(&like));
     let mut given = asking.filled(&stored(&monitor));
     let name = format!("{} copy", monitor.spec.name);
     let fits = name.chars().count() <= NAME_MAX;
     given.set("name", if fits { name } else { String::new() });
-    asking.answer(&given, &Problems::none())
+    Ok(asking.answer(&given, &Problems::none()))
 }
 
 /// Saves a new one, or tries it.
 pub(crate) async fn add(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(sort): Path<String>,
     Posted(sent): Sent,
-) -> Response {
+) -> PageResult {
     let given = Given::sent(sent);
     let Some(sort) = Sort::named(&sort) else {
-        return unknown_kind("check");
+        return Ok(unknown("check type"));
     };
     // One that is gone has no secrets to give any more.
-    let like = pages.site.engine.monitor(given.one("like")).ok();
+    let like = ctx.monitor(given.one("like")).ok();
     let like = like.map(Source::Like);
-    let asking = asking(&pages, &user, wanted, sort, like.as_ref());
+    let asking = asking(&pages, &ctx, wanted, sort, like.as_ref());
     take(asking, sort, like, given).await
 }
 
 /// The form, filled with what a monitor is.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    match pages.site.engine.monitor(&reference) {
-        Ok(monitor) => {
-            let sort = Sort::of(&monitor);
-            let edited = Source::Edited(monitor);
-            asking(&pages, &user, wanted, sort, Some(&edited)).begin()
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let monitor = ctx.monitor(&reference)?;
+    let sort = Sort::of(&monitor);
+    Ok(asking(&pages, &ctx, wanted, sort, Some(&Source::Edited(monitor))).begin())
 }
 
 /// Saves what was edited, unless somebody else saved it meanwhile; or tries it.
 pub(crate) async fn save(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
-) -> Response {
-    match pages.site.engine.monitor(&reference) {
-        Ok(monitor) => {
-            let sort = Sort::of(&monitor);
-            let edited = Source::Edited(monitor);
-            let asking = asking(&pages, &user, wanted, sort, Some(&edited));
-            take(asking, sort, Some(edited), Given::sent(sent)).await
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let monitor = ctx.monitor(&reference)?;
+    let sort = Sort::of(&monitor);
+    let edited = Source::Edited(monitor);
+    let asking = asking(&pages, &ctx, wanted, sort, Some(&edited));
+    take(asking, sort, Some(edited), Given::sent(sent)).await
 }
 
 /// The form of a new monitor, or of a stored one.
 fn asking<'a>(
     pages: &'a Pages,
-    user: &'a SignedIn,
+    ctx: &'a Editor,
     wanted: Wanted,
     sort: Sort,
     source: Option<&Source>,
@@ -232,11 +204,12 @@ fn asking<'a>(
     };
     Asking {
         pages,
-        user,
+        ctx,
         wanted,
         here: "monitor",
         list: Link::to("/", "Overview"),
         can_try: true,
+        load: |ctx, id| Ok(stored(&*ctx.monitor(id)?)),
         form: sort.form(),
         about: match source {
             Some(Source::Edited(monitor)) => About::Edited(stored(monitor)),
@@ -251,6 +224,7 @@ fn asking<'a>(
 
 fn stored(monitor: &Monitor) -> Stored<v1::MonitorSpec> {
     Stored {
+        id: monitor.id.to_string(),
         name: monitor.spec.name.to_string(),
         message: spec_to_edit(&monitor.spec),
         version: monitor.version,
@@ -265,87 +239,97 @@ async fn take(
     sort: Sort,
     source: Option<Source>,
     mut given: Given,
-) -> Response {
+) -> PageResult {
     let instead = given.take("instead");
     if let Some(assertion) = &instead {
         write_instead(&mut given, assertion);
     }
     let button = given.take("do");
     if button.as_deref() == Some(FILL) {
-        return asking.answer(&given, &Problems::none());
+        return Ok(asking.answer(&given, &Problems::none()));
     }
     let tries = button.is_some() || instead.is_some();
     if !tries && let Some(response) = asking.skip_untouched(&given) {
-        return response;
+        return Ok(response);
     }
 
-    let engine = &asking.pages.site.engine;
-    let now = |id: MonitorId| engine.monitor(&id.to_string()).map(|one| stored(&one));
-    let edited = source.as_ref().and_then(Source::edited);
     let mut problems = Problems::none();
     let spec = asking.read(&given, &mut problems);
-    if let Some(id) = edited
-        && !tries
-        && problems.is_empty()
-        && asking.is_late(&given)
-    {
-        return asking.too_late(given, &spec, now(id));
+    if !tries && problems.is_empty() && asking.is_late(&given) {
+        return asking.too_late(given, &spec);
     }
-    if sort == Sort::KEYWORD && edited.is_none() && !looks_at_body(&given) {
+    let is_edit = matches!(source, Some(Source::Edited(_)));
+    if sort == Sort::KEYWORD && !is_edit && !looks_at_body(&given) {
         let remedy = "enter the exact text that the body must contain, or select HTTP above";
         problems.add(CONTAINS, "a keyword is required", remedy);
     }
     let name = match given.one("name").trim() {
-        "" if tries => UNNAMED,
+        "" if tries => api::monitor::UNSTORED,
         name => name,
     };
-    let kept = source.as_ref().map(|source| &source.monitor().spec);
-    let draft = draft_over(name, &spec, kept, &mut problems);
-    // This applies to admins too: a form can be tried or saved before any warning is seen.
-    if let Some(moved) = kept.and_then(|kept| moved_secrets(kept, &spec, &draft)) {
-        problems.extend(moved.problems());
-    }
-    if let Err(found) = engine.check_draft(&draft) {
-        add_new(&mut problems, found);
-    }
-    if !problems.is_empty() {
-        return asking.answer(&given, &problems);
-    }
-    if tries {
-        return try_it(&asking, &given, draft);
-    }
-    let by = by(asking.user);
-    let saved = match edited {
-        // By its id: its name may change hands meanwhile.
-        Some(id) => {
-            let (id, version) = (id.to_string(), Some(version(&given)));
-            let saved = engine.update_monitor(by, &id, version, |_| Ok(draft));
-            saved.await
-        }
-        None => engine.create_monitor(by, draft).await,
+    let source = source.as_ref().map(|source| &**source.monitor());
+    // Unlike an update through the API, this rejects moved secrets for admins too.
+    let validated = api::monitor::validate_from(asking.ctx, name, &spec, source);
+    let response = match api::combine(problems, validated) {
+        Ok(()) if tries => try_it(&asking, &given, spec.clone(), source),
+        Ok(()) => submit(&asking, &given, spec.clone(), source).await,
+        Err(error) => Err(error),
     };
-    match (saved, edited) {
-        (Ok(monitor), _) => see_other(&path(monitor.id)),
-        (Err(CommandError::Conflict { .. }), Some(id)) => asking.too_late(given, &spec, now(id)),
-        (Err(error), _) => asking.refused(&given, error),
-    }
+    response.or_else(|error| asking.refused(given, &spec, error))
 }
 
-/// The form with what each region sees beside it.
-fn try_it(asking: &Asking<'_, v1::MonitorSpec>, given: &Given, draft: MonitorDraft) -> Response {
-    let engine = &asking.pages.site.engine;
-    let asked = match engine.check(CheckTarget::Inline(Box::new(draft))) {
-        Ok(asked) => asked,
-        Err(error) => return asking.refused(given, error),
+async fn submit(
+    asking: &Asking<'_, v1::MonitorSpec>,
+    given: &Given,
+    spec: v1::MonitorSpec,
+    source: Option<&Monitor>,
+) -> api::Result<Response> {
+    let monitor = Some(v1::Monitor {
+        name: given.one("name").trim().to_owned(),
+        etag: version(given).to_string(),
+        spec: Some(spec),
+        ..Default::default()
+    });
+    let saved = match asking.updated_id(given) {
+        Some(r#ref) => {
+            let request = v1::UpdateMonitorRequest {
+                r#ref,
+                monitor,
+                ..Default::default()
+            };
+            Box::pin(api::monitor::update(asking.ctx, request)).await?
+        }
+        None => {
+            let request = v1::CreateMonitorRequest {
+                monitor,
+                ..Default::default()
+            };
+            Box::pin(api::monitor::create_from(asking.ctx, request, source)).await?
+        }
     };
+    Ok(see_other(&path(saved.id)))
+}
+
+/// The form with each region's result next to it.
+fn try_it(
+    asking: &Asking<'_, v1::MonitorSpec>,
+    given: &Given,
+    spec: v1::MonitorSpec,
+    source: Option<&Monitor>,
+) -> api::Result<Response> {
+    let request = v1::CheckMonitorRequest {
+        target: Some(v1::check_monitor_request::Target::Spec(spec)),
+        ..Default::default()
+    };
+    let rows = api::monitor::check_from(asking.ctx, request, source)?;
     let page = FormPage {
         rows: Some(ROWS),
         ..asking.page(given, &Problems::none())
     };
-    match page.render() {
-        Ok(page) => check::streamed(&page, asked, engine.clone(), true),
+    Ok(match page.render() {
+        Ok(page) => check::streamed(&page, rows, asking.ctx, true),
         Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
-    }
+    })
 }
 
 /// Whether something is demanded of the body.

@@ -1,23 +1,20 @@
 //! The form of a route, for a new one or one that is edited.
 
+use std::fmt::Display;
+
 use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use vigilmon_common::id::RouteId;
-use vigilmon_common::notify::channel::Route;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::channel::route_to_wire;
-use vigilmon_proto::convert::route::draft_from_wire;
 use vigilmon_proto::keys::ROUTE;
 use vigilmon_proto::v1;
 
-use super::{LIST, find};
-use crate::engine::CommandError;
+use super::LIST;
+use crate::api::{self, Editor, Viewer};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
-use crate::http::pages::form_page::{About, Asking, Link, Stored, add_new, by, version};
-use crate::http::pages::guard::Editor;
-use crate::http::pages::{Pages, Wanted, no, see_other};
-use crate::web_sessions::SignedIn;
+use crate::http::pages::form_page::{About, Asking, Link, Stored, version};
+use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
 static LAYOUT: Layout = Layout {
     groups: &[
@@ -56,76 +53,64 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The empty form.
-pub(crate) async fn new(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
-    wanted: Wanted,
-) -> Response {
-    asking(&pages, &user, wanted, None).begin()
+pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
+    asking(&pages, &ctx, wanted, None).begin()
 }
 
 /// Saves a new one.
 pub(crate) async fn add(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Posted(sent): Sent,
-) -> Response {
-    let asking = asking(&pages, &user, wanted, None);
-    take(asking, None, Given::sent(sent)).await
+) -> PageResult {
+    take(asking(&pages, &ctx, wanted, None), Given::sent(sent)).await
 }
 
 /// The form, filled with what a route is.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    match find(&pages.site.engine, &reference) {
-        Ok(route) => asking(&pages, &user, wanted, Some(&route)).begin(),
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    Ok(asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?)).begin())
 }
 
 /// Saves what was edited, unless somebody else saved it meanwhile.
 pub(crate) async fn save(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
-) -> Response {
-    match find(&pages.site.engine, &reference) {
-        Ok(route) => {
-            let asking = asking(&pages, &user, wanted, Some(&route));
-            take(asking, Some(route.id), Given::sent(sent)).await
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let asking = asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?));
+    take(asking, Given::sent(sent)).await
 }
 
 /// The form of a new route, or of a stored one.
 fn asking<'a>(
     pages: &'a Pages,
-    user: &'a SignedIn,
+    ctx: &'a Editor,
     wanted: Wanted,
-    edited: Option<&Route>,
+    edited: Option<Stored<v1::Route>>,
 ) -> Asking<'a, v1::Route> {
     Asking {
         pages,
-        user,
+        ctx,
         wanted,
         here: "alerts",
         list: Link::to(LIST, "Routing"),
         can_try: false,
+        load,
         form: Form {
             table: &ROUTE,
             kind: "",
             layout: &LAYOUT,
         },
         about: match edited {
-            Some(route) => About::Edited(stored(route)),
+            Some(stored) => About::Edited(stored),
             None => About::New {
                 heading: "New route",
                 form: "/new/route".to_owned(),
@@ -136,54 +121,70 @@ fn asking<'a>(
     }
 }
 
-fn stored(route: &Route) -> Stored<v1::Route> {
-    Stored {
+fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::Route>> {
+    let route = api::route::find(ctx, reference)?;
+    Ok(Stored {
+        id: route.id.to_string(),
         name: route.name.to_string(),
         // Channels by id.
-        message: route_to_wire(route, "", &|_| None),
+        message: route_to_wire(&route, "", &|_| None),
         version: route.version,
-        page: path(route),
+        page: path(route.id),
         form: format!("{LIST}/{}/edit", route.id),
-    }
+    })
 }
 
 /// Its place in the list: a route has no page of its own.
-fn path(route: &Route) -> String {
-    format!("{LIST}#r-{}", route.id)
+fn path(id: impl Display) -> String {
+    format!("{LIST}#r-{id}")
 }
 
-async fn take(asking: Asking<'_, v1::Route>, edited: Option<RouteId>, given: Given) -> Response {
+async fn take(asking: Asking<'_, v1::Route>, given: Given) -> PageResult {
     if let Some(response) = asking.skip_untouched(&given) {
-        return response;
+        return Ok(response);
     }
-    let engine = &asking.pages.site.engine;
-    let now = |id: RouteId| find(engine, &id.to_string()).map(|route| stored(&route));
     let mut problems = Problems::none();
     let route = asking.read(&given, &mut problems);
-    if let Some(id) = edited
-        && problems.is_empty()
-        && asking.is_late(&given)
-    {
-        return asking.too_late(given, &route, now(id));
+    if problems.is_empty() && asking.is_late(&given) {
+        return asking.too_late(given, &route);
     }
     let named = v1::Route {
         name: given.one("name").trim().to_owned(),
+        etag: version(&given).to_string(),
         ..route.clone()
     };
-    let draft = draft_from_wire(named, &mut problems);
-    if let Err(found) = draft.check(&*engine.directory().read()) {
-        add_new(&mut problems, found);
+    match submit(asking.ctx, asking.updated_id(&given), named, problems).await {
+        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Err(error) => asking.refused(given, &route, error),
     }
-    if !problems.is_empty() {
-        return asking.answer(&given, &problems);
-    }
-    let over = edited.map(|id| (id, Some(version(&given))));
-    match (
-        engine.save_route(by(asking.user), draft, over).await,
-        edited,
-    ) {
-        (Ok(route), _) => see_other(&path(&route)),
-        (Err(CommandError::Conflict { .. }), Some(id)) => asking.too_late(given, &route, now(id)),
-        (Err(error), _) => asking.refused(&given, error),
-    }
+}
+
+async fn submit(
+    ctx: &Editor,
+    id: Option<String>,
+    route: v1::Route,
+    problems: Problems,
+) -> api::Result<v1::Route> {
+    let route = Some(route);
+    let Some(r#ref) = id else {
+        let request = v1::CreateRouteRequest {
+            route,
+            ..Default::default()
+        };
+        api::combine(
+            problems,
+            api::route::validate_create(ctx, request.clone()).await,
+        )?;
+        return api::route::create(ctx, request).await;
+    };
+    let request = v1::UpdateRouteRequest {
+        r#ref,
+        route,
+        ..Default::default()
+    };
+    api::combine(
+        problems,
+        api::route::validate_update(ctx, request.clone()).await,
+    )?;
+    api::route::update(ctx, request).await
 }

@@ -3,21 +3,15 @@
 use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use vigilmon_common::id::StatusPageId;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft};
-use vigilmon_proto::convert::status_page::{draft_from_wire, status_page_to_wire};
 use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
 use super::{LIST, path};
-use crate::engine::{CommandError, Directory, Handle};
-use crate::http::Site;
+use crate::api::{self, Editor, Resources, Viewer};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look, watched_names};
-use crate::http::pages::form_page::{About, Asking, Link, Stored, add_new, by, version};
-use crate::http::pages::guard::Editor;
-use crate::http::pages::{Pages, Wanted, no, see_other};
-use crate::web_sessions::SignedIn;
+use crate::http::pages::form_page::{About, Asking, Link, Stored, version};
+use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
 /// A new page shows all monitors and heartbeats, unless there are more than this.
 const PROPOSED_MAX: usize = 20;
@@ -73,16 +67,12 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The form of a new one, which shows everything.
-pub(crate) async fn new(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
-    wanted: Wanted,
-) -> Response {
-    let proposal = proposal(&pages.site.engine.directory().read());
-    asking(&pages, &user, wanted, None).begin_with(&proposal)
+pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
+    let proposal = proposal(&ctx.resources());
+    asking(&pages, &ctx, wanted, None).begin_with(&proposal)
 }
 
-fn proposal(directory: &Directory) -> Given {
+fn proposal(directory: &Resources) -> Given {
     let mut given = Given::default();
     let names: Vec<String> = watched_names(directory).take(PROPOSED_MAX + 1).collect();
     if names.len() <= PROPOSED_MAX {
@@ -94,65 +84,57 @@ fn proposal(directory: &Directory) -> Given {
 /// Saves a new one.
 pub(crate) async fn add(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Posted(sent): Sent,
-) -> Response {
-    let asking = asking(&pages, &user, wanted, None);
-    take(asking, None, Given::sent(sent)).await
+) -> PageResult {
+    take(asking(&pages, &ctx, wanted, None), Given::sent(sent)).await
 }
 
 /// The form, filled with what a page is.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    match pages.site.engine.status_page(&reference) {
-        Ok(one) => asking(&pages, &user, wanted, Some(&one.page)).begin(),
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    Ok(asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?)).begin())
 }
 
 /// Saves what was edited, unless somebody else saved it meanwhile.
 pub(crate) async fn save(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
-) -> Response {
-    match pages.site.engine.status_page(&reference) {
-        Ok(one) => {
-            let asking = asking(&pages, &user, wanted, Some(&one.page));
-            take(asking, Some(one.page.id), Given::sent(sent)).await
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let asking = asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?));
+    take(asking, Given::sent(sent)).await
 }
 
 /// The form of a new page, or of a stored one.
 fn asking<'a>(
     pages: &'a Pages,
-    user: &'a SignedIn,
+    ctx: &'a Editor,
     wanted: Wanted,
-    edited: Option<&StatusPage>,
+    edited: Option<Stored<v1::StatusPage>>,
 ) -> Asking<'a, v1::StatusPage> {
     Asking {
         pages,
-        user,
+        ctx,
         wanted,
         here: "status-pages",
         list: Link::to(LIST, "Status pages"),
         can_try: false,
+        load,
         form: Form {
             table: &STATUS_PAGE,
             kind: "",
             layout: &LAYOUT,
         },
         about: match edited {
-            Some(page) => About::Edited(stored(&pages.site.engine, page)),
+            Some(stored) => About::Edited(stored),
             None => About::New {
                 heading: "New status page",
                 form: "/new/status-page".to_owned(),
@@ -163,62 +145,64 @@ fn asking<'a>(
     }
 }
 
-fn stored(engine: &Handle, page: &StatusPage) -> Stored<v1::StatusPage> {
-    let directory = engine.directory().read();
-    Stored {
+fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::StatusPage>> {
+    let page = &ctx.status_page(reference)?.page;
+    Ok(Stored {
+        id: page.id.to_string(),
         name: page.slug.to_string(),
-        message: status_page_to_wire(page, "", &|id| directory.watched_name(id)),
+        message: api::status_page::to_wire(ctx, page),
         version: page.version,
-        page: path(page),
-        form: format!("{}/edit", path(page)),
-    }
+        page: path(page.id),
+        form: format!("{}/edit", path(page.id)),
+    })
 }
 
-async fn take(
-    asking: Asking<'_, v1::StatusPage>,
-    edited: Option<StatusPageId>,
-    given: Given,
-) -> Response {
+async fn take(asking: Asking<'_, v1::StatusPage>, given: Given) -> PageResult {
     if let Some(response) = asking.skip_untouched(&given) {
-        return response;
+        return Ok(response);
     }
-    let engine = &asking.pages.site.engine;
-    let now = |id: StatusPageId| {
-        let now = engine.status_page(&id.to_string());
-        now.map(|one| stored(engine, &one.page))
-    };
     let mut problems = Problems::none();
     let page = asking.read(&given, &mut problems);
-    if let Some(id) = edited
-        && problems.is_empty()
-        && asking.is_late(&given)
-    {
-        return asking.too_late(given, &page, now(id));
+    if problems.is_empty() && asking.is_late(&given) {
+        return asking.too_late(given, &page);
     }
     let named = v1::StatusPage {
         name: given.one("name").trim().to_owned(),
+        etag: version(&given).to_string(),
         ..page.clone()
     };
-    let draft = draft_from_wire(named, &mut problems);
-    if let Err(found) = check(&draft, &asking.pages.site) {
-        add_new(&mut problems, found);
-    }
-    if !problems.is_empty() {
-        return asking.answer(&given, &problems);
-    }
-    let over = edited.map(|id| (id, Some(version(&given))));
-    let saved = engine.save_status_page(by(asking.user), draft, over);
-    match (saved.await, edited) {
-        (Ok(saved), _) => see_other(&path(&saved)),
-        (Err(CommandError::Conflict { .. }), Some(id)) => asking.too_late(given, &page, now(id)),
-        (Err(error), _) => asking.refused(&given, error),
+    match submit(asking.ctx, asking.updated_id(&given), named, problems).await {
+        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Err(error) => asking.refused(given, &page, error),
     }
 }
 
-fn check(draft: &StatusPageDraft, site: &Site) -> Result<StatusPage, Problems> {
-    let directory = site.engine.directory().read();
-    draft.check(&Known {
-        watched: &|reference| directory.find_watched(reference),
-        public_url: site.public_url.as_str(),
-    })
+async fn submit(
+    ctx: &Editor,
+    id: Option<String>,
+    page: v1::StatusPage,
+    problems: Problems,
+) -> api::Result<v1::StatusPage> {
+    let status_page = Some(page);
+    let Some(r#ref) = id else {
+        let request = v1::CreateStatusPageRequest {
+            status_page,
+            ..Default::default()
+        };
+        api::combine(
+            problems,
+            api::status_page::validate_create(ctx, request.clone()).await,
+        )?;
+        return api::status_page::create(ctx, request).await;
+    };
+    let request = v1::UpdateStatusPageRequest {
+        r#ref,
+        status_page,
+        ..Default::default()
+    };
+    api::combine(
+        problems,
+        api::status_page::validate_update(ctx, request.clone()).await,
+    )?;
+    api::status_page::update(ctx, request).await
 }

@@ -4,25 +4,23 @@ use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse;
 use serde::Deserialize;
 use url::Url;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{
     PageEntry, Post, PostStatus, StatusPage, Text, open_notice, parts,
 };
+use vigilmon_proto::v1;
 
 use super::{LIST, Row, path};
-use crate::engine::{CommandError, PublicPage, Standing};
-use crate::http::Site;
+use crate::api::{self, Editor, PublicPage, Standing, Viewer};
 use crate::http::pages::fields::in_words;
-use crate::http::pages::form_page::{by, of_fields};
+use crate::http::pages::form_page::of_fields;
 use crate::http::pages::format::When;
-use crate::http::pages::guard::Editor;
 use crate::http::pages::incident::subject_path;
 use crate::http::pages::monitor::actions::Sure;
-use crate::http::pages::{Frame, Pages, Wanted, no, refused, see_other};
-use crate::web_sessions::SignedIn;
+use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed};
 
 /// A monitor or heartbeat on the page.
 struct Entry {
@@ -101,34 +99,30 @@ struct OnePage {
 /// Its page, by name or id.
 pub(crate) async fn page(
     State(pages): State<Pages>,
-    user: SignedIn,
+    ctx: Viewer,
     wanted: Wanted,
     Path(reference): Path<String>,
-) -> Response {
-    let frame = Frame::new(&pages, &user, "status-pages", "Status page");
-    match pages.site.engine.status_page(&reference) {
-        Ok(one) => {
-            let page = OnePage::of(frame, &pages.site, &one, Written::default());
-            wanted.answer(&page.frame, &page, &page.as_main())
-        }
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
+    let one = ctx.status_page(&reference)?;
+    let page = OnePage::of(frame, &ctx, &one, Written::default());
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
 impl OnePage {
-    fn of(frame: Frame, site: &Site, one: &PublicPage, mut written: Written) -> Self {
+    fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut written: Written) -> Self {
         if written.status.is_empty() {
             // How far the matter was, or the beginning of another one.
             let last = open_notice(&one.posts).and_then(<[Post]>::last);
             let status = last.map_or(PostStatus::Investigating, |post| post.status);
             status.as_str().clone_into(&mut written.status);
         }
-        let row = Row::of(site, one);
+        let row = Row::of(ctx, one);
         Self {
             frame,
             snippets: snippets(&row.url, &one.page),
             row,
-            entries: entries(site, one),
+            entries: entries(ctx, one),
             written,
             posts: one.posts.iter().rev().map(Told::of).collect(),
         }
@@ -175,10 +169,10 @@ fn badge(page: &str, entry: &str) -> Option<String> {
     Some(String::from(url).replace('(', "%28").replace(')', "%29"))
 }
 
-fn entries(site: &Site, one: &PublicPage) -> Vec<Entry> {
+fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
     let entries = &one.page.entries;
-    let standing = site.engine.standing(&one.page.watched());
-    let directory = site.engine.directory().read();
+    let standing = ctx.standing(&one.page.watched());
+    let directory = ctx.resources();
     let entry = |(entry, standing): (&PageEntry, Option<Standing>)| {
         let id = entry.watched;
         let name = directory.watched_name(id)?;
@@ -197,75 +191,79 @@ fn entries(site: &Site, one: &PublicPage) -> Vec<Entry> {
 /// Tells the readers of a page something.
 pub(crate) async fn post(
     State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
     Form(written): Form<Written>,
-) -> Response {
-    let engine = &pages.site.engine;
-    let one = match engine.status_page(&reference) {
-        Ok(one) => one,
-        Err(error) => return no(&error),
-    };
+) -> PageResult {
+    let one = ctx.status_page(&reference)?;
     let mut known = PostStatus::ALL.into_iter();
     let status = known.find(|status| status.as_str() == written.status);
     let posted = match status {
         Some(status) => {
-            let (id, text) = (one.page.id.to_string(), written.text.clone());
-            engine.post(by(&user), &id, status, text).await.map(drop)
+            let post = v1::StatusPagePost {
+                status: v1::PostStatus::from(status).into(),
+                text: written.text.clone(),
+                ..Default::default()
+            };
+            let request = v1::CreatePostRequest {
+                r#ref: one.page.id.to_string(),
+                post: Some(post),
+                ..Default::default()
+            };
+            api::status_page::create_post(&ctx, request).await
         }
         None => {
             let mut problems = Problems::none();
             let message = format!("unknown post status `{}`", written.status);
             problems.add("status", message, "select one of the listed statuses");
-            Err(CommandError::Invalid(problems))
+            Err(problems.into())
         }
     };
-    let problems = match posted.map_err(of_fields) {
-        Ok(()) => return see_other(&format!("{}#posts", path(&one.page))),
-        Err(Ok(problems)) => problems,
-        Err(Err(error)) => return no(&error),
+    let problems = match posted {
+        Ok(_) => return Ok(see_other(&format!("{}#posts", path(one.page.id)))),
+        Err(error) => of_fields(error)?,
     };
-    let frame = Frame::new(&pages, &user, "status-pages", "Status page");
+    let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
     let written = Written {
         problems,
         ..written
     };
-    let page = OnePage::of(frame, &pages.site, &one, written);
+    let page = OnePage::of(frame, &ctx, &one, written);
     let page = wanted.answer(&page.frame, &page, &page.as_main());
-    (StatusCode::UNPROCESSABLE_ENTITY, page).into_response()
+    Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
 }
 
 /// Takes back a post.
 pub(crate) async fn take_back(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     Path((reference, number)): Path<(String, u64)>,
-) -> Response {
-    let engine = &pages.site.engine;
-    match engine.remove_post(by(&user), &reference, number).await {
-        Ok(()) => see_other(&format!("{LIST}/{reference}#posts")),
-        Err(error) => no(&error),
-    }
+) -> PageResult {
+    let posts = format!("{LIST}/{reference}#posts");
+    let request = v1::DeletePostRequest {
+        r#ref: reference,
+        number,
+        ..Default::default()
+    };
+    api::status_page::delete_post(&ctx, request).await?;
+    Ok(see_other(&posts))
 }
 
 /// Removes a page.
 pub(crate) async fn remove(
-    State(pages): State<Pages>,
-    Editor(user): Editor,
+    ctx: Editor,
     Path(reference): Path<String>,
     Form(given): Form<Sure>,
-) -> Response {
+) -> PageResult {
     if !given.is_given() {
-        let text = "Select the confirmation checkbox to delete this status page.";
-        return refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "");
+        return Ok(unconfirmed("status page"));
     }
-    let engine = &pages.site.engine;
-    let removed = engine.remove_status_page(by(&user), &reference, None);
-    match removed.await {
-        Ok(()) => see_other(LIST),
-        Err(error) => no(&error),
-    }
+    let request = v1::DeleteStatusPageRequest {
+        r#ref: reference,
+        ..Default::default()
+    };
+    api::status_page::delete(&ctx, request).await?;
+    Ok(see_other(LIST))
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ fn form(edited: Option<&Heartbeat>, given: Given) -> FormPage {
         name: heartbeat.spec.name.to_string(),
         by_slug: false,
     });
-    FormPage::new(frame(true), edited, given, &Directory::default())
+    FormPage::new(frame(true), edited, given, &Resources::empty())
 }
 
 fn sent(pairs: &[(&str, &str)]) -> Given {
@@ -128,7 +128,7 @@ fn who_comes_too_late_sees_what_saving_would_change() {
     given.every = "26h".to_owned();
     given.post_only = true;
     let draft = given.draft().unwrap();
-    let over = over(&heartbeat.spec, &draft, &Directory::default());
+    let over = over(&heartbeat.spec, &draft, &Resources::empty());
     let said: Vec<_> = over
         .iter()
         .map(|one| (one.field.as_str(), one.from.as_str(), one.to.as_str()))

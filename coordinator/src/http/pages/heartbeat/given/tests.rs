@@ -1,10 +1,22 @@
 //! What is typed into the form, as a draft.
 
-use vigilmon_common::heartbeat::HeartbeatSpec;
+use vigilmon_common::heartbeat::{CRON_GRACE_DEFAULT, HeartbeatDraft, HeartbeatSpec};
 use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::time::Time;
 
 use super::*;
+
+impl Given {
+    /// The draft that the API layer makes of the form, or all of its problems.
+    pub(in crate::http::pages::heartbeat) fn draft(&self) -> Result<HeartbeatDraft, Problems> {
+        let mut problems = Problems::none();
+        let spec = self.spec(&mut problems);
+        let draft = convert::heartbeat::draft_noting(self.name.trim(), &spec, &mut problems);
+        problems.extend(draft.check(&Known::default()).err().unwrap_or_default());
+        problems.or(draft)
+    }
+}
 
 fn wrong(given: &Given) -> Vec<String> {
     let problems = given.draft().unwrap_err();
