@@ -17,7 +17,7 @@ from jsonschema import Draft202012Validator
 
 CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
 # Limited by count, so that a slow machine tests as much as a fast one. The caller has a deadline.
-FLAGS = f"--seed 1 --phases fuzzing --max-examples 10 --checks {CHECKS}"
+FLAGS = f"--seed 1 --phases fuzzing --max-examples 16 --checks {CHECKS}"
 # The event stream does not end.
 FIXED_FLAGS = "--exclude-operation-id watchEvents --suppress-health-check all --generation-database none --no-shrink"
 
@@ -95,9 +95,13 @@ def create_objects(api: Api) -> None:
     objects["status-pages"]["number"] = api.call("createPost")["number"]
     objects["agents"] = {"ref": sandbox.until("an agent connects", lambda: api.call("listAgents"))[0]["id"]}
 
-    httpx.post(f"{api.call('getPingUrl')['url']}/fail", content="disk full").raise_for_status()
+    httpx.post(api.call("getPingUrl")["url"], content="done").raise_for_status()
     objects["heartbeats"]["number"] = sandbox.until("the ping is stored", lambda: api.call("listPings"))[0]["number"]
-    incidents = sandbox.until("an incident opens", lambda: api.call("listHeartbeatIncidents"))
+    # Pausing a heartbeat closes its incident, so the incident belongs to another one.
+    name = f"failing-{objects['heartbeats']['ref']}"
+    failing = api.call("createHeartbeat", {"name": name, "spec": {"every_seconds": 3600}})
+    httpx.post(f"{failing['ping_url']}/fail").raise_for_status()
+    incidents = sandbox.until("an incident opens", lambda: api.call("listIncidents", monitor=failing["id"]))
     objects["incidents"] = {"ref": incidents[0]["id"]}
     sandbox.until("the monitor has a result", lambda: api.call("listResults"))
 
@@ -115,9 +119,8 @@ def call_remaining_operations(api: Api) -> None:
     api.call("createMonitor", {"name": "hosted", **hosted})
     api.call("planConfig", {"configuration": api.call("exportConfig")})
     # These end or remove objects, so their order matters.
-    last = ["resolveIncident", "pauseHeartbeat", "resumeHeartbeat", "deletePost", "deleteStatusPage", "deleteSilence"]
-    last += ["deleteRoute", "deleteChannel", "deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent"]
-    last += ["revokeAgentToken", "revokeToken"]
+    last = ["resolveIncident", "deletePost", "deleteStatusPage", "deleteSilence", "deleteRoute", "deleteChannel"]
+    last += ["deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent", "revokeAgentToken", "revokeToken"]
     for name in [*sorted(api.uncalled - set(last)), *last]:
         api.call(name)
 
@@ -131,7 +134,10 @@ def run_schemathesis(api: Api, own_token: str, flags: list[str]) -> None:
     command = [Path(sys.executable).with_name("schemathesis"), "run", "openapi.json", "--url", str(api.client.base_url)]
     command += ["--header", f"Authorization: {api.client.headers['Authorization']}"]
     command += ["--request-timeout", str(sandbox.TIMEOUT_SECONDS), *FIXED_FLAGS.split(), *FLAGS.split(), *flags]
-    assert subprocess.run(command, env=os.environ | environment).returncode == 0, "Schemathesis failed"
+    # Operations that remove objects run last, so that the others find them.
+    for selection in ["--exclude-operation-id-regex", "--include-operation-id-regex"]:
+        result = subprocess.run([*command, selection, "^(delete|revoke|apply|resolve)"], env=os.environ | environment)
+        assert result.returncode == 0, "Schemathesis failed"
     # Otherwise Schemathesis may have tested nothing but the 401 response.
     api.call("listTokens")
 

@@ -1,4 +1,8 @@
-"""Schemathesis hooks that direct most requests to the objects that conformance.py has created."""
+"""Schemathesis hooks that get generated input past the first checks of a request.
+
+Random IDs select nothing, and a random body is rarely valid. So most requests are directed to the
+objects that conformance.py has created, and some bodies are the example with one generated value.
+"""
 
 import json
 import os
@@ -12,13 +16,29 @@ OWN_TOKEN_ID = os.environ["OWN_TOKEN_ID"]
 calls: Counter[str] = Counter()
 
 
+def with_one_value(example: object, generated: object, choice: int) -> object:
+    if not (isinstance(example, dict) and isinstance(generated, dict)):
+        return generated
+    if not generated:
+        return example
+    key = list(generated)[choice % len(generated)]
+    return example | {key: with_one_value(example.get(key), generated[key], choice)}
+
+
 @schemathesis.hook
 def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwargs: dict[str, Any]) -> None:
     calls[case.operation.label] += 1
+    number = calls[case.operation.label]
     parameters = case.path_parameters or {}
     collection = case.path.split("/")[1]
-    reference = str(parameters.get("ref", "")).strip().lower()
     # Schemathesis reuses IDs from responses, and a prefix of an ID also selects the token.
-    revokes_own_token = collection == "tokens" and OWN_TOKEN_ID.startswith(reference)
-    if revokes_own_token or calls[case.operation.label] % 4:
-        parameters.update({name: OBJECTS[collection][name] for name in parameters})
+    is_own_token = collection == "tokens" and OWN_TOKEN_ID.startswith(str(parameters.get("ref")).strip().lower())
+    if number % 4 == 0 and not is_own_token:
+        return
+    parameters.update({name: OBJECTS[collection][name] for name in parameters})
+    if case.query:
+        case.query.pop("project", None)
+    content = case.operation.definition.raw.get("requestBody", {}).get("content", {})
+    if number % 2 and isinstance(case.body, dict) and (example := content["application/json"].get("example")):
+        unique = {key: f"object-{number}" for key in ("name", "id") if key in example}
+        case.body = with_one_value(example | unique, case.body, number // 2)
