@@ -31,6 +31,7 @@ pub(super) fn of_name(operation: &Operation) -> &'static str {
     match operation.body_message().name() {
         "Region" => "id",
         "CreateSilenceRequest" => "maintenance",
+        "CreateTokenRequest" => "label",
         _ => "name",
     }
 }

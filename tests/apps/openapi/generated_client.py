@@ -29,6 +29,7 @@ def handle_incident(base_url: str, token: str) -> None:
     from client import AuthenticatedClient, models
     from client.api.incidents import acknowledge_incident
     from client.api.monitors import create_monitor, list_monitor_incidents, list_monitors, update_monitor
+    from client.api.tokens import create_token
 
     client = AuthenticatedClient(base_url, token, raise_on_unexpected_status=True)
     spec = models.MonitorSpecInput(http=models.HttpSpecInput(url=sandbox.CLOSED_PORT), interval_seconds=1)
@@ -38,6 +39,9 @@ def handle_incident(base_url: str, token: str) -> None:
 
     duplicate = create_monitor.sync(client=client, body=body)
     assert isinstance(duplicate, models.Error) and duplicate.errors["name"], duplicate
+    token_request = models.CreateTokenRequest(role=models.Role.VIEWER, label="grafana")
+    assert create_token.sync(client=client, body=token_request).data.secret.startswith("vtk_")
+    assert create_token.sync(client=client, body=token_request).errors.additional_keys == ["label"]
 
     [incident] = sandbox.until("an incident opens", lambda: list_monitor_incidents.sync("shop", client=client).data)
     assert (incident.status, incident.resolved_at) == (models.IncidentStatus.OPEN, None), incident
