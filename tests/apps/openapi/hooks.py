@@ -40,5 +40,5 @@ def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwar
         case.query.pop("project", None)
     content = case.operation.definition.raw.get("requestBody", {}).get("content", {})
     if number % 2 and isinstance(case.body, dict) and (example := content["application/json"].get("example")):
-        unique = {key: f"object-{number}" for key in ("name", "id") if key in example}
+        unique = {key: f"{collection}-{number}" for key in ("name", "id") if key in example}
         case.body = with_one_value(example | unique, case.body, number // 2)

@@ -95,7 +95,7 @@ fn describe(operation: &Operation, schemas: &mut Schemas) -> Value {
     if let Some(schema) = body_schema(operation, schemas) {
         let is_required = match &operation.body {
             Body::Fields(fields) => fields.iter().any(|field| field.is_required()),
-            _ => true,
+            _ => route.verb != Verb::Patch,
         };
         let mut content = json_content(&schema);
         if let Some(example) = examples::body(route.operation_id) {
@@ -144,12 +144,17 @@ fn description(operation: &Operation) -> String {
 
 fn parameters(operation: &Operation, schemas: &mut Schemas) -> Value {
     let mut parameter = |name: &str, place: &str, field: &Field| {
+        let mut schema = field.parameter_schema(schemas);
+        // The signed parameters are counts, such as `page_size`.
+        if schema["minimum"].as_i64().is_some_and(i64::is_negative) {
+            schema["minimum"] = 0.into();
+        }
         json!({
             "name": name,
             "in": place,
             "required": place == "path" || field.is_required(),
             "description": field.description(),
-            "schema": field.parameter_schema(schemas),
+            "schema": schema,
         })
     };
     let mut parameters = Vec::new();

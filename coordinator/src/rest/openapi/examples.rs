@@ -31,7 +31,9 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         "createPost" => json!({"status": "investigating", "text": "Checkout is slow."}),
         "createRegion" => json!({"id": "sa-east", "display_name": "South America"}),
         "updateRegion" => json!({"display_name": "Brazil"}),
-        "reassignRegion" => json!({"new_region": "us-east", "dry_run": true}),
+        "reassignRegion" => {
+            json!({"old_region": "sa-east", "new_region": "us-east", "dry_run": true})
+        }
         "createAgentToken" => json!({"region": "us-east", "label": "edge-1"}),
         "createToken" => json!({"role": "viewer", "label": "grafana"}),
         "createSignInLink" => json!({"read_only": true}),
