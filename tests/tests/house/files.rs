@@ -61,6 +61,7 @@ impl File {
     /// Whether it is a test as a whole: a sibling `tests.rs`, or below a `tests` folder.
     pub(crate) fn is_test(&self) -> bool {
         self.path.ends_with("/tests.rs")
+            || self.path.ends_with("/testkit.rs")
             || self.path.contains("/tests/")
             || self.path.contains("/benches/")
     }

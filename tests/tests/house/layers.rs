@@ -57,14 +57,16 @@ const CORE_NEVER: &[&str] = &[
 
 /// Which parts of the coordinator a part must not name.
 const PARTS: &[(&str, &[&str])] = &[
-    ("grpc", &["app", "http", "notify"]),
-    ("http", &["app", "grpc", "notify"]),
+    ("grpc", &["app", "engine", "http", "notify", "rest", "store"]),
+    ("http", &["app", "engine", "grpc", "notify", "rest", "store"]),
+    ("rest", &["app", "engine", "grpc", "notify", "store"]),
+    ("api", &["app", "grpc", "http", "notify", "rest"]),
     ("forward", &["app", "engine", "notify", "store"]),
     ("channels", &["app", "grpc", "http", "notify"]),
-    ("notify", &["app", "engine", "grpc", "http"]),
-    ("store", &["app", "engine", "grpc", "http", "notify"]),
+    ("notify", &["api", "app", "engine", "grpc", "http"]),
+    ("store", &["api", "app", "engine", "grpc", "http", "notify"]),
     ("smtp", &["app", "engine", "grpc", "http", "notify"]),
-    ("engine", &["app", "grpc", "http"]),
+    ("engine", &["api", "app", "grpc", "http"]),
 ];
 
 /// Storage engines, each known to one file only.
@@ -153,7 +155,7 @@ fn only_the_all_in_one_command_links_coordinator_and_agent() {
 }
 
 #[test]
-fn inside_the_coordinator_the_doors_stay_apart() {
+fn coordinator_modules_depend_only_on_lower_layers() {
     let mut findings = Vec::new();
     for file in files::rust().filter(|file| !file.is_test()) {
         let Some(inner) = file.path.strip_prefix("coordinator/src/") else {
@@ -163,7 +165,9 @@ fn inside_the_coordinator_the_doors_stay_apart() {
         let Some((_, denied)) = PARTS.iter().find(|(name, _)| *name == part) else {
             continue;
         };
-        for (at, line) in code(&file.text).enumerate() {
+        // The inputs of the public router constructors are re-exported from `http`.
+        let lines = code(&file.text).enumerate();
+        for (at, line) in lines.filter(|(_, line)| !line.starts_with("pub use crate::app::site::")) {
             for other in denied.iter().filter(|other| names_part(line, other)) {
                 findings.push(format!(
                     "{}: line of code {}: names {other}",
@@ -179,18 +183,20 @@ fn inside_the_coordinator_the_doors_stay_apart() {
     );
 }
 
+/// The servers cannot name the engine's types. This also keeps them from using the public fields of
+/// their constructor inputs.
 #[test]
-fn the_doors_read_the_store_and_never_write_it() {
-    let findings: Vec<String> = files::rust()
-        .filter(|file| {
-            file.path.starts_with("coordinator/src/grpc")
-                || file.path.starts_with("coordinator/src/http")
-        })
-        .filter(|file| !file.is_test())
-        .filter(|file| code(&file.text).any(|line| line.contains("StateStore")))
-        .map(|file| file.path)
-        .collect();
-    none("only the engine writes the state:", &findings);
+fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
+    let servers = ["grpc", "http", "rest"].map(|server| format!("coordinator/src/{server}/"));
+    let mut findings = Vec::new();
+    for file in files::rust().filter(|file| !file.is_test()) {
+        if servers.iter().any(|server| file.path.starts_with(server)) {
+            let uses = [".engine", ".stores()", ".directory()", ".api_tokens()", ".agent_tokens()"];
+            let found = uses.iter().filter(|text| code(&file.text).any(|line| line.contains(**text)));
+            findings.extend(found.map(|text| format!("{}: {text}", file.path)));
+        }
+    }
+    none("use a context of the API layer instead:", &findings);
 }
 
 /// Our packages and what each depends on, tests and build scripts left out.
