@@ -57,8 +57,14 @@ const CORE_NEVER: &[&str] = &[
 
 /// Which parts of the coordinator a part must not name.
 const PARTS: &[(&str, &[&str])] = &[
-    ("grpc", &["app", "engine", "http", "notify", "rest", "store"]),
-    ("http", &["app", "engine", "grpc", "notify", "rest", "store"]),
+    (
+        "grpc",
+        &["app", "engine", "http", "notify", "rest", "store"],
+    ),
+    (
+        "http",
+        &["app", "engine", "grpc", "notify", "rest", "store"],
+    ),
     ("rest", &["app", "engine", "grpc", "notify", "store"]),
     ("api", &["app", "grpc", "http", "notify", "rest"]),
     ("forward", &["app", "engine", "notify", "store"]),
@@ -167,7 +173,8 @@ fn coordinator_modules_depend_only_on_lower_layers() {
         };
         // The inputs of the public router constructors are re-exported from `http`.
         let lines = code(&file.text).enumerate();
-        for (at, line) in lines.filter(|(_, line)| !line.starts_with("pub use crate::app::site::")) {
+        for (at, line) in lines.filter(|(_, line)| !line.starts_with("pub use crate::app::site::"))
+        {
             for other in denied.iter().filter(|other| names_part(line, other)) {
                 findings.push(format!(
                     "{}: line of code {}: names {other}",
@@ -191,8 +198,16 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
     let mut findings = Vec::new();
     for file in files::rust().filter(|file| !file.is_test()) {
         if servers.iter().any(|server| file.path.starts_with(server)) {
-            let uses = [".engine", ".stores()", ".directory()", ".api_tokens()", ".agent_tokens()"];
-            let found = uses.iter().filter(|text| code(&file.text).any(|line| line.contains(**text)));
+            let uses = [
+                ".engine",
+                ".stores()",
+                ".directory()",
+                ".api_tokens()",
+                ".agent_tokens()",
+            ];
+            let found = uses
+                .iter()
+                .filter(|text| code(&file.text).any(|line| line.contains(**text)));
             findings.extend(found.map(|text| format!("{}: {text}", file.path)));
         }
     }
