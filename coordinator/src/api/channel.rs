@@ -153,7 +153,7 @@ impl Change {
         let fallback = wanted.fallback.then_some(given.fallback);
         let id = stored.map_or(ChannelId::from_bytes([0; 16]), |it| it.id);
         let reference = fallback.as_deref().filter(|it| !it.is_empty());
-        error::combine(problems, ctx.directory().find_fallback(id, reference))?;
+        error::combine_problems(problems, ctx.directory().find_fallback(id, reference))?;
         let (kind, generated_secret) = sealed.unzip();
         Ok(Self {
             name: name.flatten(),

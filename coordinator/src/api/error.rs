@@ -1,5 +1,7 @@
 //! The errors of the API layer. Each server maps them to its own status codes.
 
+use std::collections::HashSet;
+
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
@@ -138,23 +140,36 @@ pub(super) fn check_etag(given: &str, version: u64, object: Object, reference: &
     )?)
 }
 
-/// Fails with the problems of a conversion and those of the validation that followed it. A field that
-/// could not be converted was left out, so the validation's problems with that field are dropped.
-pub(crate) fn combine<T>(
+/// Adds the problems of a validation to those of the conversion that preceded it. A field that could
+/// not be converted was left out, so the validation's problems with that field are dropped.
+pub(crate) fn merge_problems<T>(
     mut problems: Problems,
     validated: Result<T, impl Into<ApiError>>,
-) -> Result<()> {
-    match validated.map_err(Into::into) {
-        Err(ApiError::Invalid(found)) => {
-            let known = problems.clone();
-            for problem in found.as_slice() {
-                if known.as_slice().iter().all(|it| it.field != problem.field) {
-                    problems.extend(problem.clone().into());
-                }
-            }
+) -> Problems {
+    if let Err(ApiError::Invalid(found)) = validated.map_err(Into::into) {
+        let known: HashSet<String> = problems
+            .as_slice()
+            .iter()
+            .map(|it| it.field.clone())
+            .collect();
+        for problem in found
+            .as_slice()
+            .iter()
+            .filter(|it| !known.contains(&it.field))
+        {
+            problems.extend(problem.clone().into());
         }
-        Err(other) if problems.is_empty() => return Err(other),
-        Ok(_) | Err(_) => {}
     }
-    Ok(problems.or(())?)
+    problems
+}
+
+/// Fails if the conversion had problems or the validation failed. See [`merge_problems`].
+pub(crate) fn combine_problems<T>(
+    problems: Problems,
+    validated: Result<T, impl Into<ApiError>>,
+) -> Result<()> {
+    if problems.is_empty() {
+        return validated.map(drop).map_err(Into::into);
+    }
+    Err(merge_problems(problems, validated).into())
 }

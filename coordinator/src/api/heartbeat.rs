@@ -159,7 +159,7 @@ fn new_draft(ctx: &Viewer, request: v1::CreateHeartbeatRequest) -> Result<Heartb
         .ok_or_else(|| error::absent("heartbeat"))?;
     let mut problems = Problems::none();
     let draft = draft_noting(&given.name, &given.spec.unwrap_or_default(), &mut problems);
-    error::combine(problems, ctx.directory().check_heartbeat(&draft, None))?;
+    error::combine_problems(problems, ctx.directory().check_heartbeat(&draft, None))?;
     Ok(draft)
 }
 

@@ -52,7 +52,7 @@ mod uptime;
 mod warnings;
 
 pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Resources, Viewer};
-pub(crate) use error::{ApiError, Result, combine, not_found};
+pub(crate) use error::{ApiError, Result, combine_problems, merge_problems, not_found};
 pub(crate) use method::{Method, Reply, Streaming};
 pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
 pub use surroundings::{Coordinators, Enrollment, Surroundings};

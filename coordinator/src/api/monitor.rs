@@ -131,7 +131,7 @@ pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequ
     let (draft, moved) = edited_draft(&stored.spec, &given, &mask)?;
     let moved = moved.filter(|_| !ctx.has_role(RequiredRole::Admin));
     let problems = moved.map(|moved| moved.problems()).unwrap_or_default();
-    error::combine(problems, ctx.check_draft(&draft))
+    error::combine_problems(problems, ctx.check_draft(&draft))
 }
 
 pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteMonitorRequest) -> Result<()> {
@@ -195,7 +195,7 @@ fn draft(
     }
     // Otherwise the engine validates the draft, including the address policy.
     if !problems.is_empty() {
-        error::combine(problems, ctx.check_draft(&draft))?;
+        error::combine_problems(problems, ctx.check_draft(&draft))?;
     }
     Ok(draft)
 }

@@ -140,7 +140,7 @@ fn draft(ctx: &Viewer, wire: v1::Route, stored: &[Name]) -> Result<RouteDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
     let names = &*ctx.directory();
-    error::combine(problems, draft.check(&WithStoredNames { names, stored }))?;
+    error::combine_problems(problems, draft.check(&WithStoredNames { names, stored }))?;
     Ok(draft)
 }
 

@@ -143,6 +143,6 @@ fn draft(ctx: &Viewer, wire: v1::StatusPage) -> Result<StatusPageDraft> {
         watched: &|reference| directory.find_watched(reference),
         public_url: ctx.public_url(),
     };
-    error::combine(problems, draft.check(&known))?;
+    error::combine_problems(problems, draft.check(&known))?;
     Ok(draft)
 }

@@ -209,15 +209,21 @@ impl<M: Default + 'static> Asking<'_, M> {
         matches!(&self.about, About::Edited(stored) if stored.version != version(given))
     }
 
-    /// The ID of the object to update. An update without a name would keep the stored one, so such a
-    /// form is submitted as a new object, which fails with the error for the name.
-    pub(super) fn updated_id(&self, given: &Given) -> Option<String> {
+    /// The ID of the object to update.
+    pub(super) fn edited_id(&self) -> Option<String> {
         match &self.about {
-            About::Edited(stored) if !given.one("name").trim().is_empty() => {
-                Some(stored.id.clone())
-            }
-            About::Edited(_) | About::New { .. } => None,
+            About::Edited(stored) => Some(stored.id.clone()),
+            About::New { .. } => None,
         }
+    }
+
+    /// The name that was entered. An edit needs one too: the API would keep the stored name.
+    pub(super) fn name(&self, given: &Given, problems: &mut Problems) -> String {
+        let name = given.one("name").trim();
+        if name.is_empty() && matches!(self.about, About::Edited(_)) {
+            problems.add("name", "must not be empty", "enter a name");
+        }
+        name.to_owned()
     }
 
     /// The response to a form that could not be saved. `wanted` is the message that it was read into.
@@ -248,6 +254,24 @@ impl<M: Default + 'static> Asking<'_, M> {
         let page = asking.page(&given, &Problems::none());
         Ok(FormPage { over, ..page }.answer(&asking.wanted))
     }
+}
+
+/// Calls `commit`, unless the form has `problems`. Then it fails with them and with those of `validate`.
+pub(super) async fn submit<'a, R, T, V, C>(
+    ctx: &'a Editor,
+    problems: Problems,
+    request: R,
+    validate: impl FnOnce(&'a Editor, R) -> V,
+    commit: impl FnOnce(&'a Editor, R) -> C,
+) -> api::Result<T>
+where
+    V: Future<Output = api::Result<()>>,
+    C: Future<Output = api::Result<T>>,
+{
+    if problems.is_empty() {
+        return commit(ctx, request).await;
+    }
+    Err(api::merge_problems(problems, validate(ctx, request).await).into())
 }
 
 /// The version of the object that the form was filled with.

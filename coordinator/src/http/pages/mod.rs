@@ -33,6 +33,13 @@ use crate::api::access::ack::AckAccess;
 use crate::api::access::session::SessionAccess;
 use crate::api::{ApiError, Gateway, RequiredRole, Viewer};
 
+/// An API request with the listed fields. All others have their default values.
+macro_rules! request {
+    ($type:ident { $($field:ident $(: $value:expr)?),* }) => {
+        vigilmon_proto::v1::$type { $($field $(: $value)?,)* ..Default::default() }
+    };
+}
+
 mod ack;
 mod agents;
 mod assets;

@@ -14,9 +14,10 @@ use vigilmon_proto::keys::CHANNEL;
 use vigilmon_proto::v1;
 
 use super::{LIST, path};
+use crate::api::channel::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look, title};
-use crate::http::pages::form_page::{About, Asking, FILL, Link, Stored, version};
+use crate::http::pages::form_page::{About, Asking, FILL, Link, Stored, submit, version};
 use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unknown};
 
 static LAYOUT: Layout = Layout {
@@ -222,45 +223,27 @@ async fn take(
         etag: version(&given).to_string(),
         ..channel.clone()
     };
-    match submit(asking.ctx, edited.as_ref(), named, problems).await {
+    let (ctx, named) = (asking.ctx, Some(named));
+    let saved = if let Some(r#ref) = asking.edited_id() {
+        // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
+        let paths = ["name", "service", "fallback", "time_zone"]
+            .map(str::to_owned)
+            .into();
+        let update_mask = Some(prost_types::FieldMask { paths });
+        let request = request!(UpdateChannelRequest {
+            r#ref,
+            channel: named,
+            update_mask
+        });
+        submit(ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateChannelRequest { channel: named });
+        submit(ctx, problems, request, validate_create, create).await
+    };
+    match saved {
         Ok(saved) => Ok(after_save(&asking, edited.as_ref(), saved)),
         Err(error) => asking.refused(given, &channel, error),
     }
-}
-
-async fn submit(
-    ctx: &Editor,
-    edited: Option<&Channel>,
-    channel: v1::Channel,
-    problems: Problems,
-) -> api::Result<v1::Channel> {
-    let channel = Some(channel);
-    let Some(edited) = edited else {
-        let request = v1::CreateChannelRequest {
-            channel,
-            ..Default::default()
-        };
-        api::combine(
-            problems,
-            api::channel::validate_create(ctx, request.clone()).await,
-        )?;
-        return api::channel::create(ctx, request).await;
-    };
-    // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
-    let paths = ["name", "service", "fallback", "time_zone"]
-        .map(str::to_owned)
-        .into();
-    let request = v1::UpdateChannelRequest {
-        r#ref: edited.id.to_string(),
-        channel,
-        update_mask: Some(prost_types::FieldMask { paths }),
-        ..Default::default()
-    };
-    api::combine(
-        problems,
-        api::channel::validate_update(ctx, request.clone()).await,
-    )?;
-    api::channel::update(ctx, request).await
 }
 
 /// Redirects to the channel, unless there is a generated secret or a warning to show.
@@ -272,6 +255,7 @@ fn after_save(
     let frame = |title| Frame::new(asking.pages, asking.ctx, "alerts", title);
     let (path, name) = (path(&saved.id), saved.name);
     if let Some(v1::channel::Kind::Webhook(webhook)) = saved.kind
+        && !webhook.secret.is_empty()
         && webhook.secret != MASK
     {
         let (frame, secret) = (frame("Signing secret"), webhook.secret);

@@ -248,7 +248,7 @@ async fn submit(
             heartbeat,
             ..Default::default()
         };
-        api::combine(
+        api::combine_problems(
             problems,
             api::heartbeat::validate_create(ctx, request.clone()).await,
         )?;
@@ -260,7 +260,7 @@ async fn submit(
         heartbeat,
         ..Default::default()
     };
-    api::combine(
+    api::combine_problems(
         problems,
         api::heartbeat::validate_update(ctx, request.clone()).await,
     )?;

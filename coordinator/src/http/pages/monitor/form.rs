@@ -270,7 +270,7 @@ async fn take(
     let source = source.as_ref().map(|source| &**source.monitor());
     // Unlike an update through the API, this rejects moved secrets for admins too.
     let validated = api::monitor::validate_from(asking.ctx, name, &spec, source);
-    let response = match api::combine(problems, validated) {
+    let response = match api::combine_problems(problems, validated) {
         Ok(()) if tries => try_it(&asking, &given, spec.clone(), source),
         Ok(()) => submit(&asking, &given, spec.clone(), source).await,
         Err(error) => Err(error),
@@ -290,7 +290,7 @@ async fn submit(
         spec: Some(spec),
         ..Default::default()
     });
-    let saved = match asking.updated_id(given) {
+    let saved = match asking.edited_id() {
         Some(r#ref) => {
             let request = v1::UpdateMonitorRequest {
                 r#ref,

@@ -11,9 +11,10 @@ use vigilmon_proto::keys::ROUTE;
 use vigilmon_proto::v1;
 
 use super::LIST;
+use crate::api::route::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Viewer};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
-use crate::http::pages::form_page::{About, Asking, Link, Stored, version};
+use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
 use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
 static LAYOUT: Layout = Layout {
@@ -149,42 +150,23 @@ async fn take(asking: Asking<'_, v1::Route>, given: Given) -> PageResult {
         return asking.too_late(given, &route);
     }
     let named = v1::Route {
-        name: given.one("name").trim().to_owned(),
+        name: asking.name(&given, &mut problems),
         etag: version(&given).to_string(),
         ..route.clone()
     };
-    match submit(asking.ctx, asking.updated_id(&given), named, problems).await {
+    let (ctx, named) = (asking.ctx, Some(named));
+    let saved = if let Some(r#ref) = asking.edited_id() {
+        let request = request!(UpdateRouteRequest {
+            r#ref,
+            route: named
+        });
+        submit(ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateRouteRequest { route: named });
+        submit(ctx, problems, request, validate_create, create).await
+    };
+    match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
         Err(error) => asking.refused(given, &route, error),
     }
-}
-
-async fn submit(
-    ctx: &Editor,
-    id: Option<String>,
-    route: v1::Route,
-    problems: Problems,
-) -> api::Result<v1::Route> {
-    let route = Some(route);
-    let Some(r#ref) = id else {
-        let request = v1::CreateRouteRequest {
-            route,
-            ..Default::default()
-        };
-        api::combine(
-            problems,
-            api::route::validate_create(ctx, request.clone()).await,
-        )?;
-        return api::route::create(ctx, request).await;
-    };
-    let request = v1::UpdateRouteRequest {
-        r#ref,
-        route,
-        ..Default::default()
-    };
-    api::combine(
-        problems,
-        api::route::validate_update(ctx, request.clone()).await,
-    )?;
-    api::route::update(ctx, request).await
 }

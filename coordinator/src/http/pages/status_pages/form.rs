@@ -8,9 +8,10 @@ use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
 use super::{LIST, path};
+use crate::api::status_page::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Resources, Viewer};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look, watched_names};
-use crate::http::pages::form_page::{About, Asking, Link, Stored, version};
+use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
 use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
 /// A new page shows all monitors and heartbeats, unless there are more than this.
@@ -167,42 +168,20 @@ async fn take(asking: Asking<'_, v1::StatusPage>, given: Given) -> PageResult {
         return asking.too_late(given, &page);
     }
     let named = v1::StatusPage {
-        name: given.one("name").trim().to_owned(),
+        name: asking.name(&given, &mut problems),
         etag: version(&given).to_string(),
         ..page.clone()
     };
-    match submit(asking.ctx, asking.updated_id(&given), named, problems).await {
+    let (ctx, status_page) = (asking.ctx, Some(named));
+    let saved = if let Some(r#ref) = asking.edited_id() {
+        let request = request!(UpdateStatusPageRequest { r#ref, status_page });
+        submit(ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateStatusPageRequest { status_page });
+        submit(ctx, problems, request, validate_create, create).await
+    };
+    match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
         Err(error) => asking.refused(given, &page, error),
     }
-}
-
-async fn submit(
-    ctx: &Editor,
-    id: Option<String>,
-    page: v1::StatusPage,
-    problems: Problems,
-) -> api::Result<v1::StatusPage> {
-    let status_page = Some(page);
-    let Some(r#ref) = id else {
-        let request = v1::CreateStatusPageRequest {
-            status_page,
-            ..Default::default()
-        };
-        api::combine(
-            problems,
-            api::status_page::validate_create(ctx, request.clone()).await,
-        )?;
-        return api::status_page::create(ctx, request).await;
-    };
-    let request = v1::UpdateStatusPageRequest {
-        r#ref,
-        status_page,
-        ..Default::default()
-    };
-    api::combine(
-        problems,
-        api::status_page::validate_update(ctx, request.clone()).await,
-    )?;
-    api::status_page::update(ctx, request).await
 }
