@@ -8,14 +8,17 @@ use std::collections::BTreeSet;
 
 use askama::Template;
 use askama::filters::HtmlSafe;
+use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::redact::is_secret_header;
+use vigilmon_common::scalar;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Table, ValueType};
 
 use crate::api::Resources;
 
+mod cases;
 mod given;
 mod layout;
 mod untouched;
@@ -93,6 +96,10 @@ struct Field {
     made_of: String,
     /// Whether it needs the whole width.
     wide: bool,
+    /// The case for which it is shown, if any.
+    case: &'static str,
+    /// Whether a script fills in the time zone of the browser.
+    local_zone: bool,
     input: Input,
 }
 
@@ -101,7 +108,8 @@ impl HtmlSafe for Fields {}
 impl HtmlSafe for Field {}
 
 enum Input {
-    Line(String),
+    /// A text, with suggestions.
+    Line(String, Vec<String>),
     /// A text as it is, line ends and all.
     Area(String),
     /// One text in a line, and those that have several lines themselves.
@@ -114,6 +122,7 @@ enum Input {
     Colour(String),
     One(Vec<Choice>),
     Several(Vec<Choice>),
+    Cases(Vec<Choice>),
     Truth(bool),
     /// After how long, and whom; with what there is to choose from.
     Steps(Vec<(String, String)>, Vec<String>),
@@ -315,8 +324,14 @@ impl<M: Default + 'static> Form<M> {
                 fields,
             }
         });
+        let mut groups: Vec<ShownGroup> = shown.collect();
+        if let (Some((at, look)), Some(first)) = (self.layout.selector(), groups.first_mut()) {
+            first
+                .fields
+                .insert(at.min(first.fields.len()), cases::selector(look, given));
+        }
         Fields {
-            groups: shown.collect(),
+            groups,
             others: apart,
         }
     }
@@ -351,10 +366,15 @@ impl<M: Default + 'static> Form<M> {
             begins: false,
             made_of: look.map_or("", |look| look.made_of).replace('.', "-"),
             wide: match &input {
-                Input::Line(_) => !look.is_some_and(|look| look.short) && !is_short(leaf.key),
+                Input::Line(..) => !look.is_some_and(|look| look.short) && !is_short(leaf.key),
                 Input::One(_) | Input::Colour(_) => false,
                 _ => true,
             },
+            case: look.map_or("", |look| look.case),
+            // Only while the field is hidden: in a visible one, an empty value means UTC.
+            local_zone: look.is_some_and(|look| {
+                look.values == Values::TimeZones && cases::is_hidden(self.layout, look, given)
+            }),
             input,
             name: leaf.path.clone(),
         }
@@ -368,13 +388,13 @@ impl<M: Default + 'static> Form<M> {
         match Way::of(leaf.key, look) {
             Way::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
             Way::Line if values == Values::Colour => Input::Colour(line()),
-            Way::Line => Input::Line(line()),
+            Way::Line => Input::Line(line(), suggestions(values)),
             Way::Area => Input::Area(line()),
             Way::Lines if values == Values::Watched => {
                 Input::Names(line(), offered_names(&given.lines(path), &lists.watched))
             }
             Way::Lines => Input::Lines(line(), given.all(&given::whole(path)).to_vec()),
-            Way::Truth => Input::Truth(!line().is_empty()),
+            Way::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
             Way::Steps => {
                 let names = lists.channels.iter().map(|(_, name)| name.clone());
                 let mut steps = given.steps(path);
@@ -423,7 +443,7 @@ impl<M: Default + 'static> Form<M> {
             let label = look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned());
             let said = |message: &M| {
                 let mut texts = leaf.key.texts(message);
-                if texts.is_empty() {
+                if texts.is_empty() && look.is_none_or(|look| look.case.is_empty()) {
                     texts.push((leaf.key.default)(message).to_owned());
                 }
                 let texts = texts.into_iter();
@@ -432,6 +452,8 @@ impl<M: Default + 'static> Form<M> {
                     ValueType::Steps(_) | ValueType::Names(_) | ValueType::Text(_) => {
                         lists.named(&texts.join(", "))
                     }
+                    ValueType::Truth(_) if texts == ["true"] => "yes".to_owned(),
+                    ValueType::Truth(_) => "no".to_owned(),
                     _ => texts.join(", "),
                 }
             };
@@ -514,15 +536,17 @@ impl Way {
 impl Field {
     /// What every input has. It is made of paths of keys, which are ours.
     fn attributes(&self) -> String {
-        let id = &self.id;
-        let mut text = format!("id=\"{id}\" name=\"{}\"", self.name);
+        let mut text = format!("id=\"{}\"", self.id);
         if self.begins {
             text.push_str(" autofocus");
         }
         if !self.made_of.is_empty() {
             text.push_str(&format!(" data-made-of=\"{}\"", self.made_of));
         }
-        text + &self.described()
+        if self.local_zone {
+            text.push_str(" data-zone");
+        }
+        format!("{text}{} name=\"{}\"", self.described(), self.name)
     }
 
     fn described(&self) -> String {
@@ -572,9 +596,11 @@ fn is_about(problem: &Problem, path: &str) -> bool {
 
 /// What is wrong, and what to do. A form has no flags.
 pub(super) fn in_words(problem: &Problem) -> String {
-    match problem.remedy.as_str() {
-        "" => problem.message.clone(),
-        remedy => format!("{}; {}", problem.message, without_commands(remedy)),
+    let schedule = Spelling::of_remedy(&problem.remedy).filter(|_| problem.field == "cron");
+    match (schedule, problem.remedy.as_str()) {
+        (Some(schedule), _) => format!("{}; use {}", problem.message, schedule.fields()),
+        (None, "") => problem.message.clone(),
+        (None, remedy) => format!("{}; {}", problem.message, without_commands(remedy)),
     }
 }
 
@@ -585,7 +611,7 @@ fn without_commands(remedy: &str) -> String {
 }
 
 /// The same, of what has no field in a form.
-pub(super) fn with_its_field(problem: &Problem) -> String {
+fn with_its_field(problem: &Problem) -> String {
     match problem.field.as_str() {
         "" => in_words(problem),
         field => format!("{field}: {}", in_words(problem)),
@@ -598,6 +624,18 @@ fn is_short<M>(key: &Key<M>) -> bool {
         key.value,
         ValueType::Duration(_) | ValueType::Durations(_) | ValueType::Count(_)
     )
+}
+
+/// The values that a text field suggests.
+fn suggestions(values: Values) -> Vec<String> {
+    match values {
+        Values::Suggested(values) => values.iter().map(|value| (*value).to_owned()).collect(),
+        Values::TimeZones => jiff::tz::db()
+            .available()
+            .map(|zone| zone.to_string())
+            .collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// Values with what people call them.

@@ -29,6 +29,8 @@ pub(crate) struct Look {
     pub(crate) made_of: &'static str,
     /// Whether two such fields stand side by side.
     pub(crate) short: bool,
+    /// The case for which the field is shown. Empty if it is always shown.
+    pub(crate) case: &'static str,
 }
 
 /// What the values of a key are, where the key does not say it.
@@ -40,6 +42,11 @@ pub(crate) enum Values {
     /// Names of monitors and heartbeats, perhaps with more around them.
     Watched,
     Colour,
+    /// Any text, with these suggestions.
+    Suggested(&'static [&'static str]),
+    TimeZones,
+    /// Not a key: radio buttons that select which fields are shown.
+    Cases,
 }
 
 pub(crate) const fn look(path: &'static str, label: &'static str) -> Look {
@@ -52,6 +59,7 @@ pub(crate) const fn look(path: &'static str, label: &'static str) -> Look {
         called: &[],
         made_of: "",
         short: false,
+        case: "",
     }
 }
 
@@ -81,6 +89,27 @@ impl Look {
         self
     }
 
+    pub(crate) const fn suggest(mut self, values: &'static [&'static str]) -> Self {
+        self.values = Values::Suggested(values);
+        self
+    }
+
+    pub(crate) const fn time_zones(mut self) -> Self {
+        self.values = Values::TimeZones;
+        self
+    }
+
+    /// The value and label of each case. The first is the default. Each needs a rule in `pages.css`.
+    pub(crate) const fn cases(mut self, cases: &'static [(&'static str, &'static str)]) -> Self {
+        self.values = Values::Cases;
+        self.called(cases)
+    }
+
+    pub(crate) const fn only_for(mut self, case: &'static str) -> Self {
+        self.case = case;
+        self
+    }
+
     pub(crate) const fn called(mut self, names: &'static [(&'static str, &'static str)]) -> Self {
         self.called = names;
         self
@@ -101,6 +130,12 @@ impl Layout {
     pub(super) fn has(&self, values: Values) -> bool {
         let mut looks = self.groups.iter().flat_map(|group| group.looks);
         looks.any(|look| look.values == values)
+    }
+
+    /// The radio buttons for the cases, with their position in the first group.
+    pub(super) fn selector(&self) -> Option<(usize, &'static Look)> {
+        let mut looks = self.groups.first()?.looks.iter().enumerate();
+        looks.find(|(_, look)| look.values == Values::Cases)
     }
 
     pub(super) fn look(&self, path: &str) -> Option<&'static Look> {

@@ -1,320 +1,193 @@
-//! The form of a heartbeat, for a new one or for one that is edited. What is wrong is said at its
-//! field, and what was typed stays: also where somebody else saved the heartbeat meanwhile.
+//! The form for creating and editing a heartbeat.
 
-use askama::Template;
-use axum::Form;
+use axum::Form as Posted;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
-use vigilmon_common::difference::difference;
-use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, Spelling, fields};
-use vigilmon_common::id::ChannelId;
-use vigilmon_common::monitor::draft::Known;
+use axum::response::Response;
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::convert::heartbeat::draft_from_wire;
+use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
+use vigilmon_proto::keys::HEARTBEAT;
 use vigilmon_proto::v1;
 
-use super::super::fields::{Over, Sent, with_its_field};
-use super::super::form_page::{Link, of_fields};
-use super::super::heartbeats::path;
-use super::super::monitor::form::HEARTBEAT_PATH;
-use super::super::{Frame, PageResult, Pages, Wanted, monitor, see_other};
-use super::given::Given;
-use crate::api::{self, ApiError, Editor, Resources, Viewer};
+use super::given::{read, select_schedule};
+use crate::api::heartbeat::{create, update, validate_create, validate_update};
+use crate::api::{self, Editor, Viewer};
+use crate::http::pages::fields::{Form, Given, Group, Layout, Look, Sent, look};
+use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
+use crate::http::pages::heartbeats::path;
+use crate::http::pages::monitor::form::{HEARTBEAT_PATH, kinds};
+use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
-/// The fields of the form, in its order.
-const FIELDS: [&str; 9] = [
-    "name", "every", "cron", "tz", "grace", "severity", "max_run", "labels", "notify",
-];
+const RENAME_HINT: &str =
+    "Renaming changes the slug URL. Jobs that ping the old slug receive a 404 response.";
+const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 
-/// The heartbeat that is edited.
-struct Edited {
-    path: String,
-    name: String,
-    /// Whether the project has a key for ping URLs by name, which follow the name.
-    by_slug: bool,
+#[rustfmt::skip] // One or two lines per field.
+const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [Look; 7] {
+    [
+        look("name", "Name").like("nightly-backup").hint(name_hint),
+        look("kind", "Schedule").hint(schedule_hint)
+            .cases(&[("period", "Fixed interval"), ("cron", "Cron schedule")]),
+        look("every", "Interval").only_for("period").like("25h").suggest(&["1m", "5m", "1h", "25h", "8d"])
+            .hint("Maximum time between pings, such as 5m, 1h30m or 7d. For a daily job, 25h allows a one-hour margin."),
+        look("cron", "Cron expression").only_for("cron").like("0 2 * * *").short()
+            .hint("Minute, hour, day of month, month, day of week."),
+        look("tz", "Time zone").only_for("cron").time_zones().short().hint(""),
+        look("grace", "Grace period").like("none (10m for cron)")
+            .hint("How late a ping can be before an incident opens."),
+        look("severity", "Severity").hint(""),
+    ]
 }
 
-struct Channel {
-    id: String,
-    name: String,
-    chosen: bool,
-}
+#[rustfmt::skip] // One or two lines per field.
+const ADVANCED: Group = Group {
+    title: "Advanced",
+    looks: &[
+        look("max_run", "Maximum run time").like("no limit")
+            .hint("An incident opens if a run takes longer. The job must send a start ping."),
+        look("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
+        look("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),
+        look("labels", "Labels").like("team=data")
+            .hint("One key=value pair per line. Used for routing and filtering."),
+        look("notify", "Additional channels").channels()
+            .hint("Notified in addition to the channels that routes select."),
+    ],
+};
 
-#[derive(Template)]
-#[template(path = "pages/heartbeat_form.html", blocks = ["main"])]
-struct FormPage {
-    frame: Frame,
-    edited: Option<Edited>,
-    /// The forms of what else can be watched.
-    kinds: Vec<Link>,
-    given: Given,
-    severities: [&'static str; 3],
-    zones: Vec<String>,
-    channels: Vec<Channel>,
-    problems: Problems,
-    /// Where somebody was faster.
-    over: Vec<Over>,
-}
-
-impl FormPage {
-    fn new(frame: Frame, edited: Option<Edited>, given: Given, directory: &Resources) -> Self {
-        let zones = jiff::tz::db().available();
-        let channels = directory.channel_names().into_iter().map(|(name, id)| {
-            let id = id.to_string();
-            Channel {
-                chosen: given.notify.contains(&id),
-                name: name.to_string(),
-                id,
-            }
-        });
-        Self {
-            frame,
-            edited,
-            kinds: monitor::form::kinds(HEARTBEAT_PATH),
-            severities: ["critical", "warning", "info"],
-            zones: zones.map(|name| name.to_string()).collect(),
-            channels: channels.collect(),
-            given,
-            problems: Problems::none(),
-            over: Vec::new(),
+/// The layouts differ only in their hints.
+macro_rules! layout {
+    ($name_hint:expr, $schedule_hint:expr) => {
+        Layout {
+            groups: &[
+                Group {
+                    title: "",
+                    looks: &main_fields($name_hint, $schedule_hint),
+                },
+                ADVANCED,
+            ],
         }
-    }
-
-    fn of(pages: &Pages, ctx: &Viewer, heartbeat: Option<&Heartbeat>, given: Given) -> Self {
-        let title = heartbeat.map_or_else(
-            || "New heartbeat".to_owned(),
-            |heartbeat| format!("Edit {}", heartbeat.spec.name),
-        );
-        let frame = Frame::new(pages, ctx, "heartbeats", &title);
-        let directory = ctx.resources();
-        let edited = heartbeat.map(|heartbeat| Edited {
-            path: path(heartbeat.id),
-            name: heartbeat.spec.name.to_string(),
-            by_slug: directory.has_ping_key(),
-        });
-        Self::new(frame, edited, given, &directory)
-    }
-
-    fn answer(&self, status: StatusCode, wanted: &Wanted) -> Response {
-        let answer = wanted.answer(&self.frame, self, &self.as_main());
-        match status {
-            // Or that nothing differs from what is shown.
-            StatusCode::OK => answer,
-            _ => (status, answer).into_response(),
-        }
-    }
-
-    /// What is wrong with a field, and what to do.
-    fn wrong(&self, field: &str) -> String {
-        let own = self
-            .problems
-            .as_slice()
-            .iter()
-            .filter(|one| one.field == field);
-        let said = own.map(|one| match Spelling::of_remedy(&one.remedy) {
-            // A form has no flags.
-            Some(spelling) => format!("{}; use {}", one.message, spelling.fields()),
-            None if one.remedy.is_empty() => one.message.clone(),
-            None => format!("{}; {}", one.message, one.remedy),
-        });
-        said.collect::<Vec<_>>().join("\n")
-    }
-
-    /// Whether the cursor begins here: at the first field that is wrong, or at a new one's name.
-    fn begins_at(&self, field: &str) -> bool {
-        let is_wrong = |name: &&&str| self.problems.as_slice().iter().any(|p| p.field == **name);
-        match FIELDS.iter().find(is_wrong) {
-            Some(first) => *first == field,
-            None => field == "name" && self.edited.is_none() && self.problems.is_empty(),
-        }
-    }
-
-    /// Whether nobody typed anything yet.
-    fn is_fresh(&self) -> bool {
-        self.problems.is_empty() && self.over.is_empty()
-    }
-
-    /// Whether something of the seldom wanted is given, or wrong.
-    fn shows_more(&self) -> bool {
-        let wrong = ["max_run", "labels", "notify"].map(|field| self.wrong(field));
-        self.given.has_more() || wrong.iter().any(|said| !said.is_empty())
-    }
-
-    /// What belongs to no field.
-    fn others(&self) -> Vec<String> {
-        let others = self.problems.as_slice().iter();
-        let others = others.filter(|one| !FIELDS.contains(&one.field.as_str()));
-        others.map(with_its_field).collect()
-    }
+    };
 }
+
+static NEW: Layout = layout!("", "");
+static EDIT: Layout = layout!("", SCHEDULE_HINT);
+static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT);
 
 /// The empty form.
 pub(crate) async fn page(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
-    let page = FormPage::of(&pages, &ctx, None, Given::default());
-    page.answer(StatusCode::OK, &wanted)
+    asking(&pages, &ctx, wanted, None).begin()
 }
 
-/// Saves a new one; its page shows the ping URL then.
+/// Creates a heartbeat and redirects to its page, which shows the ping URL.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
     wanted: Wanted,
-    Form(sent): Sent,
+    Posted(sent): Sent,
 ) -> PageResult {
-    take(&pages, &ctx, &wanted, None, Given::read(sent)).await
+    handle_form(asking(&pages, &ctx, wanted, None), Given::sent(sent)).await
 }
 
-/// The form, filled with what a heartbeat is.
+/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
-    let heartbeat = ctx.heartbeat(&reference)?;
-    let given = Given::of(&heartbeat);
-    let page = FormPage::of(&pages, &ctx, Some(&heartbeat), given);
-    Ok(page.answer(StatusCode::OK, &wanted))
+    let stored = load(&ctx, &reference)?;
+    let asking = asking(&pages, &ctx, wanted, Some(stored));
+    let mut given = Given::default();
+    if let About::Edited(stored) = &asking.about {
+        given = asking.filled(stored);
+        select_schedule(&asking.form, &stored.message, &mut given);
+    }
+    Ok(asking.answer(&given, &Problems::none()))
 }
 
-/// Saves what was edited, unless somebody else saved it meanwhile.
+/// Updates a heartbeat, unless someone else changed it in the meantime.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
     wanted: Wanted,
     Path(reference): Path<String>,
-    Form(sent): Sent,
+    Posted(sent): Sent,
 ) -> PageResult {
-    let stored = ctx.heartbeat(&reference)?;
-    take(&pages, &ctx, &wanted, Some(&stored), Given::read(sent)).await
+    let asking = asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?));
+    handle_form(asking, Given::sent(sent)).await
 }
 
-/// Saves the form, or shows it again with its problems or with the changes that someone else saved.
-async fn take(
-    pages: &Pages,
-    ctx: &Editor,
-    wanted: &Wanted,
-    stored: Option<&Heartbeat>,
-    given: Given,
-) -> PageResult {
+fn asking<'a>(
+    pages: &'a Pages,
+    ctx: &'a Editor,
+    wanted: Wanted,
+    edited: Option<Stored<v1::HeartbeatSpec>>,
+) -> Asking<'a, v1::HeartbeatSpec> {
+    Asking {
+        pages,
+        ctx,
+        wanted,
+        here: "heartbeats",
+        list: Link::to("/heartbeats", "Heartbeats"),
+        can_try: false,
+        load,
+        form: Form {
+            table: &HEARTBEAT,
+            kind: "",
+            layout: match &edited {
+                Some(_) if ctx.resources().has_ping_key() => &EDIT_WITH_SLUG,
+                Some(_) => &EDIT,
+                None => &NEW,
+            },
+        },
+        about: match edited {
+            Some(stored) => About::Edited(stored),
+            None => About::New {
+                heading: "New heartbeat",
+                form: HEARTBEAT_PATH.to_owned(),
+                kinds: kinds(HEARTBEAT_PATH),
+                like: None,
+            },
+        },
+    }
+}
+
+fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::HeartbeatSpec>> {
+    let heartbeat = ctx.heartbeat(reference)?;
+    // Channels by ID.
+    let wire = heartbeat_to_wire(&heartbeat, "", None, &|_| None);
+    Ok(Stored {
+        id: wire.id,
+        name: wire.name,
+        message: wire.spec.unwrap_or_default(),
+        version: heartbeat.version,
+        page: path(heartbeat.id),
+        form: format!("{}/edit", path(heartbeat.id)),
+    })
+}
+
+async fn handle_form(asking: Asking<'_, v1::HeartbeatSpec>, given: Given) -> PageResult {
+    let stored = match &asking.about {
+        About::Edited(stored) => Some(&stored.message),
+        About::New { .. } => None,
+    };
     let mut problems = Problems::none();
-    let mut spec = given.spec(&mut problems);
-    if let Some(stored) = stored {
-        given.keep_untouched(&mut spec, stored);
-    }
-    match (
-        submit(ctx, stored, &given, spec.clone(), problems).await,
-        stored,
-    ) {
-        (Ok(saved), _) => Ok(see_other(&path(saved.id))),
-        (Err(ApiError::Conflict { .. }), Some(stored)) => {
-            let stored = ctx.heartbeat(&stored.id.to_string())?;
-            let draft = draft_from_wire(given.name.trim(), &spec)?;
-            let over = over(&stored.spec, &draft, &ctx.resources());
-            if over.is_empty() {
-                // The other user saved the same values.
-                return Ok(see_other(&path(stored.id)));
-            }
-            let version = stored.version;
-            let page = FormPage::of(pages, ctx, Some(&stored), Given { version, ..given });
-            Ok(FormPage { over, ..page }.answer(StatusCode::CONFLICT, wanted))
-        }
-        (Err(error), _) => {
-            let problems = of_fields(error)?;
-            let page = FormPage::of(pages, ctx, stored, given);
-            Ok(FormPage { problems, ..page }.answer(StatusCode::UNPROCESSABLE_ENTITY, wanted))
-        }
-    }
-}
-
-async fn submit(
-    ctx: &Editor,
-    stored: Option<&Heartbeat>,
-    given: &Given,
-    spec: v1::HeartbeatSpec,
-    problems: Problems,
-) -> api::Result<v1::Heartbeat> {
-    let name = given.name.trim();
+    let spec = read(&asking.form, given.clone(), stored, &mut problems);
     let heartbeat = Some(v1::Heartbeat {
-        name: name.to_owned(),
-        etag: given.version.to_string(),
-        spec: Some(spec),
+        name: asking.name(&given, &mut problems),
+        etag: version(&given).to_string(),
+        spec: Some(spec.clone()),
         ..Default::default()
     });
-    // An update without a name would keep the stored one. Creating reports the missing name.
-    let Some(stored) = stored.filter(|_| !name.is_empty()) else {
-        let request = v1::CreateHeartbeatRequest {
-            heartbeat,
-            ..Default::default()
-        };
-        api::combine_problems(
-            problems,
-            api::heartbeat::validate_create(ctx, request.clone()).await,
-        )?;
-        return api::heartbeat::create(ctx, request).await;
+    let saved = if let Some(r#ref) = asking.edited_id() {
+        let request = request!(UpdateHeartbeatRequest { r#ref, heartbeat });
+        submit(asking.ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateHeartbeatRequest { heartbeat });
+        submit(asking.ctx, problems, request, validate_create, create).await
     };
-    let r#ref = stored.id.to_string();
-    let request = v1::UpdateHeartbeatRequest {
-        r#ref,
-        heartbeat,
-        ..Default::default()
-    };
-    api::combine_problems(
-        problems,
-        api::heartbeat::validate_update(ctx, request.clone()).await,
-    )?;
-    api::heartbeat::update(ctx, request).await
-}
-
-/// What a draft would change of a heartbeat, in the words of the form.
-fn over(stored: &HeartbeatSpec, draft: &HeartbeatDraft, directory: &Resources) -> Vec<Over> {
-    // What was checked against nothing that is known is good here too.
-    let Ok(wanted) = draft.check(&Known::default()) else {
-        return Vec::new();
-    };
-    let channel = |id: ChannelId| {
-        let channel = directory.channels().get(&id);
-        channel.map_or_else(|| id.to_string(), |channel| channel.name.to_string())
-    };
-    let name = |spec: &HeartbeatSpec| spec.name.to_string();
-    let renamed = (stored.name != wanted.name).then(|| Over {
-        field: "Name".to_owned(),
-        from: name(stored),
-        to: name(&wanted),
-    });
-    let changes = difference(&fields(stored, &channel), &fields(&wanted, &channel));
-    let others = changes.into_iter().map(|change| Over {
-        field: label(change.field).to_owned(),
-        from: value(change.from),
-        to: value(change.to),
-    });
-    renamed.into_iter().chain(others).collect()
-}
-
-/// A field as the form calls it.
-fn label(field: &'static str) -> &'static str {
-    match field {
-        "every" => "Interval",
-        "cron" => "Cron expression",
-        "tz" => "Time zone",
-        "grace" => "Grace period",
-        "max_run" => "Maximum run time",
-        "alarm_before_first_ping" => "Alert if the first ping never arrives",
-        "post_only" => "Accept only POST requests",
-        "severity" => "Severity",
-        "labels" => "Labels",
-        "notify" => "Additional channels",
-        other => other,
-    }
-}
-
-fn value(text: String) -> String {
-    match text.as_str() {
-        "" => "–".to_owned(),
-        "true" => "yes".to_owned(),
-        "false" => "no".to_owned(),
-        _ => text,
+    match saved {
+        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Err(error) => asking.refused(given, &spec, error),
     }
 }
 

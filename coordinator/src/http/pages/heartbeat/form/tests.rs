@@ -1,119 +1,112 @@
-//! The form as it is shown: empty, filled, refused, and too late.
+//! Reading and rendering the heartbeat form.
 
 use std::time::Duration;
 
-use vigilmon_common::id::MonitorId;
-use vigilmon_common::time::Time;
+use vigilmon_common::heartbeat::{CRON_GRACE_DEFAULT, HeartbeatSpec, Schedule};
+use vigilmon_common::monitor::draft::Known;
+use vigilmon_proto::convert::heartbeat::draft_noting;
 
 use super::*;
-use crate::http::pages::heartbeat::tests::frame;
+use crate::api::Resources;
+use crate::http::pages::fields::Lists;
 
-fn stored() -> Heartbeat {
-    let draft = HeartbeatDraft {
-        name: Some("nightly-backup".to_owned()),
-        every: Some(Duration::from_hours(25)),
-        max_run: Some(Duration::from_hours(2)),
-        ..HeartbeatDraft::default()
-    };
-    Heartbeat {
-        id: MonitorId::from_bytes([7; 16]),
-        spec: draft.check(&Known::default()).unwrap(),
-        paused: false,
-        created_at: Time::from_millis(0),
-        updated_at: Time::from_millis(0),
-        version: 3,
-        tokens: Vec::new(),
+type Pairs<'a> = &'a [(&'a str, &'a str)];
+
+const CRON: [(&str, &str); 3] = [("name", "job"), ("kind", "cron"), ("cron", "0 3 * * *")];
+
+fn form() -> Form<v1::HeartbeatSpec> {
+    Form {
+        table: &HEARTBEAT,
+        kind: "",
+        layout: &NEW,
     }
 }
 
-fn form(edited: Option<&Heartbeat>, given: Given) -> FormPage {
-    let edited = edited.map(|heartbeat| Edited {
-        path: path(heartbeat.id),
-        name: heartbeat.spec.name.to_string(),
-        by_slug: false,
-    });
-    FormPage::new(frame(true), edited, given, &Resources::empty())
-}
-
-fn sent(pairs: &[(&str, &str)]) -> Given {
+fn sent(pairs: Pairs) -> Given {
     let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-    Given::read(pairs.iter().map(own).collect())
+    Given::sent(pairs.iter().map(own).collect())
 }
 
-fn refused(edited: Option<&Heartbeat>, given: Given) -> String {
-    let problems = given.draft().unwrap_err();
-    let page = form(edited, given);
-    FormPage { problems, ..page }.render().unwrap()
+fn message(pairs: Pairs) -> v1::HeartbeatSpec {
+    read(&form(), sent(pairs), None, &mut Problems::none())
+}
+
+/// Validates the form as the API layer does.
+fn validate(given: &Given) -> Result<HeartbeatSpec, Problems> {
+    let mut problems = Problems::none();
+    let spec = read(&form(), given.clone(), None, &mut problems);
+    let draft = draft_noting(given.one("name"), &spec, &mut problems);
+    match draft.check(&Known::default()) {
+        Ok(spec) => problems.or(spec),
+        Err(found) => {
+            problems.extend(found);
+            Err(problems)
+        }
+    }
+}
+
+fn invalid_fields(pairs: Pairs) -> Vec<String> {
+    let problems = validate(&sent(pairs)).unwrap_err();
+    let problems = problems.as_slice().iter();
+    problems.map(|one| one.field.clone()).collect()
+}
+
+fn render(given: &Given, problems: &Problems) -> String {
+    let lists = Lists::of(&Resources::empty(), &NEW);
+    form().fields(given, &lists, problems).to_string()
 }
 
 #[test]
-fn an_edit_begins_with_what_is_stored() {
-    let heartbeat = stored();
-    let page = form(Some(&heartbeat), Given::of(&heartbeat))
-        .render()
-        .unwrap();
-    let path = path(heartbeat.id);
-    assert!(page.contains(&format!("method=\"post\" action=\"{path}/edit\"")));
-    assert!(page.contains("<span>Edit nightly-backup</span>"));
-    for field in [
-        "name=\"version\" value=\"3\"",
-        "name=\"name\" value=\"nightly-backup\"",
-        "name=\"every\" value=\"25h\"",
-        "name=\"max_run\" value=\"2h\"",
-        "<option selected>critical</option>",
-        // What is given is not hidden.
-        "<details open>",
-    ] {
-        assert!(page.contains(field), "{field}");
-    }
-    assert!(!page.contains("aria-invalid") && !page.contains("autofocus"));
-    assert!(
-        !page.contains(" style="),
-        "the policy allows no styles in a page"
-    );
+fn all_problems_of_the_selected_schedule_are_reported() {
+    let period = [
+        ("name", "-"),
+        ("every", "often"),
+        ("tz", "Europe/Nowhere"),
+        ("grace", "401d"),
+        ("labels", "team\r\nteam=web\r\nteam=data"),
+        ("notify", "nobody"),
+    ];
+    let all = ["every", "labels", "labels", "name", "grace", "notify"];
+    assert_eq!(invalid_fields(&period), all);
+    assert_eq!(invalid_fields(&[]), ["every", "name"]);
+    let cron = [("name", "job"), ("kind", "cron"), ("every", "often")];
+    assert_eq!(invalid_fields(&cron), ["cron"]);
+    let nowhere = [&cron[..], &[("tz", "Europe/Nowhere")]].concat();
+    assert_eq!(invalid_fields(&nowhere), ["cron", "tz"]);
 }
 
 #[test]
-fn what_is_wrong_stands_at_its_field_and_what_was_typed_stays() {
-    let given = sent(&[
-        ("name", "nightly \"2\""),
-        ("kind", "cron"),
-        ("cron", "0 2 * *"),
-        ("tz", ""),
-        ("grace", "soon"),
-        ("labels", "<team>"),
-        ("version", "3"),
-    ]);
-    let page = refused(Some(&stored()), given);
-    assert!(page.contains("Not saved"));
-    for field in ["name", "cron", "grace", "labels"] {
-        assert!(page.contains(&format!("id=\"{field}-wrong\"")), "{field}");
-    }
-    for typed in [
-        "nightly &#34;2&#34;",
-        "0 2 * *",
-        "value=\"soon\"",
-        "&#60;team&#62;</textarea>",
-    ] {
-        assert!(page.contains(typed), "{typed}");
-    }
-    assert!(page.contains("name=\"version\" value=\"3\""));
-    assert_eq!(
-        page.matches(" autofocus").count(),
-        1,
-        "the first that is wrong"
-    );
-    // An emptied time zone is not filled anew by the page's script.
-    assert!(!page.contains("data-zone"));
+fn empty_fields_use_the_defaults() {
+    let spec = validate(&sent(&CRON)).unwrap();
+    let Schedule::Cron(cron) = &spec.schedule else {
+        panic!("expected a cron schedule");
+    };
+    assert_eq!((cron.expression(), cron.time_zone()), ("0 3 * * *", "UTC"));
+    assert_eq!((spec.grace, spec.max_run), (CRON_GRACE_DEFAULT, None));
+    let spec = validate(&sent(&[("name", "job"), ("every", "1h")])).unwrap();
+    assert_eq!(spec.grace, Duration::ZERO);
 }
 
 #[test]
-fn a_line_of_a_crontab_is_answered_with_what_belongs_into_the_field() {
+fn the_browser_time_zone_never_replaces_that_of_a_cron_schedule() {
+    let none = Problems::none();
+    let empty = render(&Given::default(), &none);
+    assert!(empty.contains("value=\"period\" checked") && empty.contains("data-zone"));
+    assert!(empty.contains("<option value=\"Asia/Kathmandu\">"));
+
+    let stored = message(&[&CRON[..], &[("grace", "10m")]].concat());
+    let mut given = form().filled("job", &stored, &Lists::default());
+    select_schedule(&form(), &stored, &mut given);
+    assert_eq!((given.one("tz"), given.one("grace")), ("UTC", "10m"));
+    let filled = render(&given, &none);
+    assert!(filled.contains("value=\"cron\" checked") && !filled.contains("data-zone"));
+}
+
+#[test]
+fn a_pasted_crontab_line_gets_a_remedy_without_flags() {
     let line = "0 2 * * * root /usr/local/bin/job";
-    let page = refused(
-        None,
-        sent(&[("name", "x"), ("kind", "cron"), ("cron", line)]),
-    );
+    let given = sent(&[("name", "x"), ("kind", "cron"), ("cron", line)]);
+    let page = render(&given, &validate(&given).unwrap_err());
     assert!(
         page.contains("a user and a command; use 0 2 * * *"),
         "{page}"
@@ -121,49 +114,20 @@ fn a_line_of_a_crontab_is_answered_with_what_belongs_into_the_field() {
 }
 
 #[test]
-fn who_comes_too_late_sees_what_saving_would_change() {
-    let heartbeat = stored();
-    let mut given = Given::of(&heartbeat);
-    given.name = "nightly".to_owned();
-    given.every = "26h".to_owned();
-    given.post_only = true;
-    let draft = given.draft().unwrap();
-    let over = over(&heartbeat.spec, &draft, &Resources::empty());
-    let said: Vec<_> = over
+fn a_conflict_lists_the_changes_by_label() {
+    let stored = message(&[("every", "25h")]);
+    let wanted = message(&[&CRON[..], &[("post_only", "yes")]].concat());
+    let changes = form().changes(("job", &stored), ("job", &wanted), &Lists::default());
+    let changes: Vec<_> = changes
         .iter()
-        .map(|one| (one.field.as_str(), one.from.as_str(), one.to.as_str()))
+        .map(|one| format!("{}: {} → {}", one.field, one.from, one.to))
         .collect();
-    let wanted = [
-        ("Name", "nightly-backup", "nightly"),
-        ("Interval", "25h", "26h"),
-        ("Accept only POST requests", "no", "yes"),
+    let expected = [
+        "Interval: 25h → –",
+        "Cron expression: – → 0 3 * * *",
+        "Time zone: – → UTC",
+        "Grace period: 0s → 10m",
+        "Accept only POST requests: no → yes",
     ];
-    assert_eq!(said, wanted);
-    let page = form(Some(&heartbeat), given);
-    let page = FormPage { over, ..page }.render().unwrap();
-    assert!(page.contains("someone else changed these settings"));
-    assert!(page.contains("<span>25h</span> → <strong>26h</strong>"));
-    assert!(page.contains("value=\"26h\"") && page.contains("Save anyway"));
-}
-
-#[test]
-fn a_new_one_begins_empty_at_its_name() {
-    let page = form(None, Given::default()).render().unwrap();
-    assert!(page.contains("action=\"/heartbeats/new\"") && page.contains("data-zone"));
-    assert!(!page.contains("name=\"version\"") && page.contains("<details>"));
-    let begins = page.split(" autofocus").next().unwrap_or_default();
-    assert!(begins.contains("id=\"name\"") && !begins.contains("id=\"every\""));
-}
-
-#[test]
-fn channels_are_offered_by_name_and_the_chosen_ones_are_ticked() {
-    let channel = |n: u8, name: &str, chosen| Channel {
-        id: ChannelId::from_bytes([n; 16]).to_string(),
-        name: name.to_owned(),
-        chosen,
-    };
-    let page = form(None, Given::default());
-    let channels = vec![channel(1, "ops", true), channel(2, "chat", false)];
-    let page = FormPage { channels, ..page }.render().unwrap();
-    assert!(page.contains(" checked> ops") && page.contains("\"> chat"));
+    assert_eq!(changes, expected);
 }
