@@ -128,6 +128,9 @@ impl RouteDraft {
         names: &impl RouteNames,
         problems: &mut Problems,
     ) -> Vec<Step> {
+        if !steps::check_count(self.then.len(), problems) {
+            return Vec::new();
+        }
         let step = |step: &StepDraft| Step {
             after: step.after,
             to: channels("then", &step.to, names, problems),

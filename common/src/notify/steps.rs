@@ -42,6 +42,15 @@ pub const AFTER_MIN: Duration = Duration::from_secs(1);
 /// The latest step.
 pub const AFTER_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
+/// Whether a route may have this many steps. If not, its steps are not validated.
+pub(super) fn check_count(count: usize, problems: &mut Problems) -> bool {
+    if count > STEPS_MAX {
+        let message = format!("too many escalation steps ({count}, limit {STEPS_MAX})");
+        problems.add("then", message, "combine steps that have similar delays");
+    }
+    count <= STEPS_MAX
+}
+
 /// Says what is wrong with a route's steps; `to` are the channels that it leads to at once, `name`
 /// tells how the user calls a channel.
 pub fn check(
@@ -51,12 +60,8 @@ pub fn check(
     name: &dyn Fn(ChannelId) -> String,
     problems: &mut Problems,
 ) {
-    if then.len() > STEPS_MAX {
-        let message = format!(
-            "too many escalation steps ({}, limit {STEPS_MAX})",
-            then.len()
-        );
-        problems.add("then", message, "combine steps that have similar delays");
+    if !check_count(then.len(), problems) {
+        return;
     }
     let tells = asks_for(events, event::OPENED) || asks_for(events, event::SYSTEM);
     if !then.is_empty() && !tells {

@@ -11,7 +11,7 @@ use vigilmon_proto::convert::channel::channel_to_wire;
 use vigilmon_proto::v1;
 
 use super::warnings::unrouted_since;
-use super::{Editor, Object, Result, Viewer, error, etag, page};
+use super::{Editor, Object, Result, Viewer, error, etag, names, page};
 use crate::channels::{name, show_once};
 
 pub(crate) async fn list(
@@ -34,34 +34,36 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetChannelRequest) -> Result<
 }
 
 pub(crate) async fn create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<v1::Channel> {
-    let change = Change::create(ctx, request).await?;
-    let (Some(name), Some(kind)) = (change.name, change.kind) else {
-        return Err(error::absent("channel"));
-    };
-    let channel = ctx.create_channel(name, kind, change.options).await?;
-    Ok(show_once(to_wire(ctx, &channel), change.generated_secret))
+    let valid = validate(ctx, request.channel, &[], None).await?;
+    let (name, kind) = error::required(valid.name.zip(valid.kind), "channel")?;
+    let channel = ctx.create_channel(name, kind, valid.options).await?;
+    Ok(show_once(to_wire(ctx, &channel), valid.generated_secret))
 }
 
 pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<()> {
-    Change::create(ctx, request).await.map(drop)
+    dry_run(ctx, request.channel, &[], None).await
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v1::Channel> {
     let version = request.channel.as_ref().and_then(|it| etag(&it.etag));
-    let (stored, change) = Change::update(ctx, request).await?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let valid = validate(ctx, request.channel, &mask, Some(&stored)).await?;
     let id = stored.id.to_string();
     let channel = ctx
-        .update_channel(&id, change.name, change.kind, change.options, version)
+        .update_channel(&id, valid.name, valid.kind, valid.options, version)
         .await?;
     // The response has no field for warnings.
     if let Some(reason) = stranded_alerts_warning(ctx, &stored, &channel) {
         tracing::warn!(channel = %channel.name, reason, "channel change leaves alerts open");
     }
-    Ok(show_once(to_wire(ctx, &channel), change.generated_secret))
+    Ok(show_once(to_wire(ctx, &channel), valid.generated_secret))
 }
 
 pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<()> {
-    Change::update(ctx, request).await.map(drop)
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    dry_run(ctx, request.channel, &mask, Some(&stored)).await
 }
 
 pub(crate) async fn delete(
@@ -103,112 +105,102 @@ pub(crate) fn stranded_alerts_warning(
 }
 
 /// The validated fields of a request, with secrets encrypted. Absent fields stay unchanged.
-struct Change {
+struct ValidatedChannel {
     name: Option<Name>,
     kind: Option<ChannelKind>,
     options: ChannelOptions,
     generated_secret: Option<String>,
 }
 
-impl Change {
-    async fn create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<Self> {
-        let given = request.channel.ok_or_else(|| error::absent("channel"))?;
-        let wanted = Wanted {
-            name: true,
-            kind: true,
-            fallback: !given.fallback.is_empty(),
-            time_zone: true,
-        };
-        Self::validate(ctx, given, wanted, None).await
+/// Validates a new channel, or an update of `stored`. The engine checks the name and the fallback of an
+/// otherwise valid channel, so that a conflict takes precedence.
+async fn validate(
+    ctx: &Editor,
+    given: Option<v1::Channel>,
+    mask: &[String],
+    stored: Option<&Channel>,
+) -> Result<ValidatedChannel> {
+    let given = error::required(given, "channel")?;
+    let fields = mask.iter().map(|path| mask_field(path));
+    let fields = fields.collect::<Result<Vec<_>>>()?;
+    // Without a mask, an update sets the fields that are not empty.
+    let sets = |field, is_given: bool| match fields[..] {
+        [] => is_given || stored.is_none(),
+        _ => fields.contains(&field),
+    };
+    let mut problems = Problems::none();
+    let name = sets("name", !given.name.is_empty()).then(|| name(&given.name, &mut problems));
+    let time_zone = sets("time_zone", !given.time_zone.is_empty())
+        .then(|| Zone::parse(&given.time_zone, &mut problems));
+    let sealed = if sets("kind", given.kind.is_some()) {
+        let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
+        checker
+            .seal_waiting(given.kind, kept, &mut problems)
+            .await?
+    } else {
+        None
+    };
+    // An empty fallback clears the stored one, so it does not apply to a new channel.
+    let has_fallback = !given.fallback.is_empty();
+    let sets_fallback = sets("fallback", has_fallback) && (has_fallback || stored.is_some());
+    let fallback = sets_fallback.then_some(given.fallback);
+    if !problems.is_empty() {
+        error::combine_problems(problems, check_fallback(ctx, stored, fallback.as_deref()))?;
     }
-
-    /// Also returns the stored channel.
-    async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<(Channel, Self)> {
-        let given = request.channel.ok_or_else(|| error::absent("channel"))?;
-        let stored = find(ctx, &request.r#ref)?;
-        let wanted = Wanted::of(&given, &request.update_mask.unwrap_or_default().paths)?;
-        let change = Self::validate(ctx, given, wanted, Some(&stored)).await?;
-        Ok((stored, change))
-    }
-
-    async fn validate(
-        ctx: &Editor,
-        given: v1::Channel,
-        wanted: Wanted,
-        stored: Option<&Channel>,
-    ) -> Result<Self> {
-        let mut problems = Problems::none();
-        let name = wanted.name.then(|| name(&given.name, &mut problems));
-        let time_zone = wanted
-            .time_zone
-            .then(|| Zone::parse(&given.time_zone, &mut problems));
-        let sealed = if wanted.kind {
-            let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
-            checker
-                .seal_waiting(given.kind, kept, &mut problems)
-                .await?
-        } else {
-            None
-        };
-        let fallback = wanted.fallback.then_some(given.fallback);
-        let id = stored.map_or(ChannelId::from_bytes([0; 16]), |it| it.id);
-        let reference = fallback.as_deref().filter(|it| !it.is_empty());
-        error::combine_problems(problems, ctx.directory().find_fallback(id, reference))?;
-        let (kind, generated_secret) = sealed.unzip();
-        Ok(Self {
-            name: name.flatten(),
-            kind,
-            options: ChannelOptions {
-                fallback,
-                time_zone,
-            },
-            generated_secret: generated_secret.flatten(),
-        })
-    }
+    let (kind, generated_secret) = sealed.unzip();
+    Ok(ValidatedChannel {
+        name: name.flatten(),
+        kind,
+        options: ChannelOptions {
+            fallback,
+            time_zone,
+        },
+        generated_secret: generated_secret.flatten(),
+    })
 }
 
-/// The fields that a request sets.
-struct Wanted {
-    name: bool,
-    kind: bool,
-    fallback: bool,
-    time_zone: bool,
+/// Like [`validate`], including the checks that it leaves to the engine.
+async fn dry_run(
+    ctx: &Editor,
+    given: Option<v1::Channel>,
+    mask: &[String],
+    stored: Option<&Channel>,
+) -> Result<()> {
+    let name = given.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(
+        ctx,
+        Object::Channel,
+        name,
+        stored.map_or("", |it| it.name.as_str()),
+    );
+    let valid = validate(ctx, given, mask, stored).await;
+    let fallback = valid.map(|it| it.options.fallback);
+    error::combine_problems(
+        taken,
+        fallback.and_then(|it| check_fallback(ctx, stored, it.as_deref())),
+    )
 }
 
-impl Wanted {
-    fn of(given: &v1::Channel, paths: &[String]) -> Result<Self> {
-        let mut wanted = Self {
-            name: false,
-            kind: false,
-            fallback: false,
-            time_zone: false,
-        };
-        if paths.is_empty() {
-            wanted.name = !given.name.is_empty();
-            wanted.kind = given.kind.is_some();
-            wanted.fallback = !given.fallback.is_empty();
-            wanted.time_zone = !given.time_zone.is_empty();
-        }
-        for path in paths {
-            match path.as_str() {
-                "name" => wanted.name = true,
-                "fallback" => wanted.fallback = true,
-                "time_zone" => wanted.time_zone = true,
-                "service" | "inbox" => wanted.kind = true,
-                kind if ChannelKind::choices().contains(&kind) => wanted.kind = true,
-                _ => {
-                    let remedy = format!(
-                        "use name, time_zone, {} or fallback",
-                        ChannelKind::choices().join(", ")
-                    );
-                    return Err(error::invalid_field(
-                        "update_mask",
-                        "contains an unknown field",
-                        &remedy,
-                    ));
-                }
-            }
-        }
-        Ok(wanted)
+fn check_fallback(ctx: &Viewer, stored: Option<&Channel>, fallback: Option<&str>) -> Result<()> {
+    let id = stored.map_or(ChannelId::from_bytes([0; 16]), |it| it.id);
+    let reference = fallback.filter(|it| !it.is_empty());
+    ctx.directory().find_fallback(id, reference)?;
+    Ok(())
+}
+
+/// The field that a path of an update mask selects. The name of any type selects `kind`.
+fn mask_field(path: &str) -> Result<&str> {
+    let kinds = ChannelKind::choices();
+    if ["name", "fallback", "time_zone"].contains(&path) {
+        return Ok(path);
     }
+    if kinds.contains(&path) || ["service", "inbox"].contains(&path) {
+        return Ok("kind");
+    }
+    let remedy = format!("use name, time_zone, {} or fallback", kinds.join(", "));
+    Err(error::invalid_field(
+        "update_mask",
+        "contains an unknown field",
+        &remedy,
+    ))
 }

@@ -31,7 +31,7 @@ mod regions;
 
 pub(crate) use regions::reassign_region;
 
-/// Most problems that one answer lists.
+/// The maximum number of problems in a response.
 const PROBLEMS_MAX: usize = 10_000;
 
 pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
@@ -78,6 +78,20 @@ pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1:
     Ok(answer)
 }
 
+pub(crate) async fn validate_plan(ctx: &Editor, request: v1::PlanRequest) -> Result<()> {
+    planned(ctx, request.configuration, request.prune)
+        .await?
+        .plan?;
+    Ok(())
+}
+
+pub(crate) async fn validate_apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<()> {
+    planned(ctx, request.configuration, request.prune)
+        .await?
+        .plan?;
+    Ok(())
+}
+
 pub(crate) async fn preview_removal(
     ctx: &Viewer,
     request: v1::PreviewRemovalRequest,
@@ -120,12 +134,12 @@ pub(crate) async fn export(
     Ok(Streaming::new(stream::iter(export.parts()?)))
 }
 
-/// A plan, and what is needed to tell of it.
+/// A plan, and the data for its response.
 struct Planned {
     on: Configuration,
     plan: Result<Plan, Problems>,
     made: Vec<v1::MadeSecret>,
-    /// What nobody hears of any more once it is carried out.
+    /// The monitors and heartbeats that the plan leaves unrouted.
     unheard: Option<v1::Unheard>,
     /// The monitors whose stored secrets an admin sends to a new destination.
     moved: BTreeMap<Name, MovedSecrets>,
@@ -165,13 +179,13 @@ fn plan_steps(ctx: &Viewer, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigSt
     steps
 }
 
-/// Thousands of drafts take a while: they are checked apart from the tasks.
+/// Runs on a blocking thread, because validating thousands of resources is slow.
 async fn planned(
     ctx: &Editor,
     wire: Option<v1::Configuration>,
     prune: Option<v1::Prune>,
 ) -> Result<Planned> {
-    let wire = wire.ok_or_else(|| error::absent("configuration"))?;
+    let wire = error::required(wire, "configuration")?;
     let ctx = ctx.clone();
     let work = tokio::task::spawn_blocking(move || {
         let on = ctx.configuration();

@@ -1,8 +1,8 @@
 //! Authentication and role-typed contexts.
 //!
 //! [`Viewer`], [`Editor`], [`Admin`] and [`Operator`] each prove that the caller has that role, and each
-//! dereferences to the previous one. The engine is private to this module, so a function can do only
-//! what its context exposes.
+//! dereferences to the previous one. The engine is private to this module, so a function can run only
+//! the commands that its context exposes. Within the API layer, every context can read the directory.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -35,13 +35,20 @@ impl Gateway {
     /// Authenticates the bearer token in the `Authorization` header.
     pub(crate) fn authenticate(&self, headers: &HeaderMap) -> Result<Viewer> {
         let missing = ApiError::Unauthenticated("this call requires `authorization: Bearer vtk_…`");
-        let invalid = ApiError::Unauthenticated("this token is unknown, expired or revoked");
         let header = headers.get(header::AUTHORIZATION).ok_or(missing)?;
-        let token = header.to_str().ok().and_then(|text| text.split_once(' '));
-        let token = token
-            .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
-            .and_then(|(_, token)| self.0.engine.api_token(token.trim()))
-            .ok_or(invalid)?;
+        let header = header.to_str().unwrap_or_default().trim();
+        let token = match header.split_once(' ').unwrap_or((header, "")) {
+            (scheme, _) if !scheme.eq_ignore_ascii_case("bearer") => {
+                Err("the `authorization` header lacks the Bearer scheme; send `Bearer vtk_…`")
+            }
+            (_, "") => Err("the token in the `authorization` header is empty; send `Bearer vtk_…`"),
+            (_, token) => self
+                .0
+                .engine
+                .api_token(token.trim())
+                .ok_or("this token is unknown, expired or revoked"),
+        };
+        let token = token.map_err(ApiError::Unauthenticated)?;
         let role = token.role;
         self.viewer(SignedIn { token, role })
     }
@@ -61,9 +68,9 @@ impl Gateway {
         self.0.public_url.trim_end_matches('/')
     }
 
-    /// Cancelled when open streams must end.
-    pub(crate) fn stop(&self) -> &CancellationToken {
-        &self.0.stop
+    /// Cancelled when open streams must end. Cancelling it does not affect other streams.
+    pub(crate) fn stop(&self) -> CancellationToken {
+        self.0.stop.child_token()
     }
 
     fn viewer(&self, user: SignedIn) -> Result<Viewer> {
@@ -154,6 +161,10 @@ impl Viewer {
         let (default, hint) = match required {
             RequiredRole::Viewer => ("read", "use a token with the admin, editor or viewer role"),
             RequiredRole::Editor => ("make changes", "use a token with the admin or editor role"),
+            RequiredRole::Operator if self.role() == Role::Admin => (
+                "manage the installation from this project",
+                "use an admin token of the `default` project",
+            ),
             RequiredRole::Admin | RequiredRole::Operator => (
                 "perform administrative operations",
                 "use a token with the admin role",

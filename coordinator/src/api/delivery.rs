@@ -14,19 +14,19 @@ use super::{Editor, Object, Result, Viewer, channel, error, page};
 use crate::engine::Waiting;
 use crate::store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RefusalRecord};
 
-/// How long a caller waits for a first attempt: a little longer than a webhook's receiver may take,
-/// or a mail relay for one of its answers.
+/// How long a caller waits for a first attempt: slightly longer than the timeout of a webhook or of
+/// one SMTP command.
 const FIRST_WITHIN: Duration = Duration::from_secs(32);
-/// How often it is looked for.
+/// The polling interval for that attempt.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// How many of a channel's newest deliveries are looked through for a new one.
+/// How many of a channel's newest deliveries are searched for a new attempt.
 const NEW_LOOK: usize = 50;
-/// How many of a channel's newest deliveries are looked through for one to send again.
+/// How many of a channel's newest deliveries are searched for one to resend.
 const OLD_LOOK: usize = 10_000;
-/// How many of them are read at once.
+/// The batch size of that search.
 const OLD_STEP: usize = 500;
 
-/// What became of a first attempt, in the words of the answers.
+/// The result of a first attempt, as responses report it.
 struct First {
     delivered: bool,
     detail: String,
@@ -106,11 +106,11 @@ pub(crate) async fn resend(
         return Err(error::absent("delivery"));
     }
     let channel = &channel::find(ctx, &request.r#ref)?;
-    refuse_waiting(ctx, channel, &request.delivery).await?;
+    reject_pending(ctx, channel, &request.delivery).await?;
     let record = settled(ctx, channel, &request.delivery).await?;
-    refuse_stale_alert(ctx, &channel.kind, &record)?;
+    reject_stale_alert(ctx, &channel.kind, &record)?;
     let key = record.key.clone();
-    refuse_waiting(ctx, channel, &key).await?;
+    reject_pending(ctx, channel, &key).await?;
     let row = ctx.resend_delivery(&channel.id.to_string(), record).await?;
     let first = first_attempt(ctx, channel, FIRST_WITHIN, |one| one.row == row).await?;
     Ok(v1::ResendDeliveryResponse {
@@ -139,7 +139,7 @@ async fn first_attempt(
     };
     let attempt = match tokio::time::timeout(timeout, attempt).await {
         Ok(attempt) => Some(attempt?),
-        // It may have been told while a look took its time.
+        // The attempt may have been recorded during a slow query.
         Err(_) => newest(ctx, channel, &is_it).await?,
     };
     Ok(match attempt {
@@ -154,7 +154,7 @@ async fn first_attempt(
     })
 }
 
-/// The one among a channel's newest deliveries that is so.
+/// Searches a channel's newest deliveries.
 async fn newest(
     ctx: &Viewer,
     channel: &Channel,
@@ -167,7 +167,7 @@ async fn newest(
 }
 
 /// A pager would open a new alert, and nothing would ever resolve it.
-fn refuse_stale_alert(ctx: &Viewer, kind: &ChannelKind, record: &DeliveryRecord) -> Result<()> {
+fn reject_stale_alert(ctx: &Viewer, kind: &ChannelKind, record: &DeliveryRecord) -> Result<()> {
     let body = record
         .message
         .as_ref()
@@ -183,8 +183,8 @@ fn refuse_stale_alert(ctx: &Viewer, kind: &ChannelKind, record: &DeliveryRecord)
     Ok(())
 }
 
-/// A message that is still being tried needs no second sending.
-async fn refuse_waiting(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result<()> {
+/// Fails if the notification is still being retried.
+async fn reject_pending(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result<()> {
     let waiting = ctx.pending_deliveries(channel).await?;
     let is_it = |w: &&Waiting| w.row.key == wanted || w.row.id.to_string() == wanted;
     let Some(found) = waiting.iter().find(is_it) else {

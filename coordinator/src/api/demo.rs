@@ -30,11 +30,16 @@ fn region(ctx: &Editor, text: &str) -> Result<Option<Region>> {
     if text.is_empty() {
         return Ok(None);
     }
-    let region = Region::parse(text).ok();
-    let known = region.filter(|region| ctx.directory().regions().contains_key(region));
-    known
-        .map(Some)
-        .ok_or_else(|| error::not_found(Object::Region, text))
+    let directory = ctx.directory();
+    let regions = directory.regions();
+    let known = Region::parse(text)
+        .ok()
+        .filter(|it| regions.contains_key(it));
+    known.map(Some).ok_or_else(|| {
+        let names: Vec<&str> = regions.keys().map(Region::as_str).collect();
+        error::not_found(Object::Region, text)
+            .with_hint(&format!("use one of: {}", names.join(", ")))
+    })
 }
 
 fn to_wire(site: &DemoSite) -> v1::DemoSite {

@@ -55,7 +55,7 @@ pub(crate) enum ApiError {
 
 impl ApiError {
     /// Appends a hint to a `NotFound` error. Other errors are returned unchanged.
-    pub(super) fn or_hint(mut self, hint: &str) -> Self {
+    pub(super) fn with_hint(mut self, hint: &str) -> Self {
         if let Self::NotFound { message, .. } = &mut self {
             *message = format!("{message}; {hint}");
         }
@@ -99,6 +99,11 @@ pub(super) fn invalid_field(field: &str, message: &str, remedy: &str) -> ApiErro
 /// A required field is missing.
 pub(super) fn absent(field: &str) -> ApiError {
     invalid_field(field, "must be set", "")
+}
+
+/// The value of a required field.
+pub(super) fn required<T>(value: Option<T>, field: &str) -> Result<T> {
+    value.ok_or_else(|| absent(field))
 }
 
 pub(super) fn rejected(message: impl Into<String>, hint: &str) -> ApiError {

@@ -65,7 +65,7 @@ impl Subscription {
                 return Ok(to_wire(event, epoch));
             }
             tokio::select! {
-                () = self.ctx.stop().cancelled() => {
+                () = self.ctx.stop().cancelled_owned() => {
                     return Err(ApiError::Unavailable("the coordinator is stopping".to_owned()));
                 }
                 found = self.watcher.next() => {
@@ -98,18 +98,23 @@ fn to_wire(event: EventRecord, epoch: Epoch) -> v1::Event {
     }
 }
 
-fn life(epoch: Epoch) -> String {
+fn epoch_prefix(epoch: Epoch) -> String {
     let [.., a, b, c, d] = *epoch.as_bytes();
     format!("{a:02x}{b:02x}{c:02x}{d:02x}")
 }
 
 fn write(cursor: PendingId, epoch: Epoch) -> String {
-    format!("{}-{}-{}", life(epoch), cursor.commit.0, cursor.place)
+    format!(
+        "{}-{}-{}",
+        epoch_prefix(epoch),
+        cursor.commit.0,
+        cursor.place
+    )
 }
 
 fn read(text: &str, epoch: Epoch) -> Option<PendingId> {
     let (commit, place) = text
-        .strip_prefix(&life(epoch))?
+        .strip_prefix(&epoch_prefix(epoch))?
         .strip_prefix('-')?
         .split_once('-')?;
     Some(PendingId {
@@ -123,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_is_read_back_in_the_same_life_only() {
+    fn a_cursor_is_read_back_in_the_same_epoch_only() {
         let (one, other) = (Epoch::from_bytes([1; 16]), Epoch::from_bytes([2; 16]));
         let cursor = PendingId::end_of(CommitNo(7));
         assert_eq!(read(&write(cursor, one), one), Some(cursor));

@@ -1,14 +1,15 @@
-//! The fleet: agents, regions, and the tokens that let agents in.
+//! Agents, regions, agent tokens and coordinators.
 
 use vigilmon_common::cluster::Listed;
 use vigilmon_common::fleet::coverage;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::{Admin, Object, Result, Viewer, error};
+use super::{Admin, Object, Result, Viewer, error, names};
 use crate::engine::{AgentState, AgentView, Directory};
 use crate::store::AgentTokenRecord;
 
@@ -68,11 +69,17 @@ pub(crate) async fn create_region(
     ctx: &Admin,
     request: v1::CreateRegionRequest,
 ) -> Result<v1::Region> {
-    let region = region_id(&request.id)?;
-    let shown = display_name(&request.display_name)?;
-    let made = ctx.create_region(region, shown).await?;
-    let directory = ctx.directory();
-    Ok(region_to_wire(&directory, &made.region))
+    let (region, shown) = new_region(&request)?;
+    let created = ctx.create_region(region, shown).await?;
+    Ok(region_to_wire(&ctx.directory(), &created.region))
+}
+
+pub(crate) async fn validate_create_region(
+    ctx: &Admin,
+    request: v1::CreateRegionRequest,
+) -> Result<()> {
+    let taken = names::in_use(ctx, Object::Region, &request.id, "");
+    error::combine_problems(taken, new_region(&request))
 }
 
 pub(crate) async fn update_region(
@@ -82,8 +89,14 @@ pub(crate) async fn update_region(
     let region = known_region(&request.id)?;
     let shown = display_name(&request.display_name)?;
     let after = ctx.update_region(region, shown).await?;
-    let directory = ctx.directory();
-    Ok(region_to_wire(&directory, &after.region))
+    Ok(region_to_wire(&ctx.directory(), &after.region))
+}
+
+pub(crate) async fn validate_update_region(
+    _: &Admin,
+    request: v1::UpdateRegionRequest,
+) -> Result<()> {
+    display_name(&request.display_name).map(drop)
 }
 
 pub(crate) async fn delete_region(
@@ -127,6 +140,13 @@ pub(crate) async fn create_agent_token(
         join_token: valid.join_token(&secret)?,
         secret,
     })
+}
+
+pub(crate) async fn validate_agent_token(
+    ctx: &Admin,
+    request: v1::CreateAgentTokenRequest,
+) -> Result<()> {
+    TokenRequest::validate(ctx, &request).await.map(drop)
 }
 
 pub(crate) async fn list_agent_tokens(
@@ -175,14 +195,20 @@ fn idle_warning(ctx: &Viewer, region: &Region) -> String {
     )
 }
 
-/// A region that is to be.
-fn region_id(text: &str) -> Result<Region> {
-    Region::parse(text).map_err(|error| {
-        error::invalid_field("name", "is not a valid region name", &error.to_string())
-    })
+/// The ID and display name of a new region.
+fn new_region(request: &v1::CreateRegionRequest) -> Result<(Region, Option<String>)> {
+    let shown = display_name(&request.display_name);
+    match Region::parse(&request.id) {
+        Ok(region) => Ok((region, shown?)),
+        Err(cause) => {
+            let mut problems = Problems::none();
+            problems.add("name", "is not a valid region name", cause.to_string());
+            Err(error::merge_problems(problems, shown).into())
+        }
+    }
 }
 
-/// A region that is.
+/// The ID of an existing region. A malformed ID is reported as not found.
 fn known_region(text: &str) -> Result<Region> {
     Region::parse(text).map_err(|_| error::not_found(Object::Region, text))
 }

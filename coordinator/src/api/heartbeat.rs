@@ -5,13 +5,13 @@ use std::sync::Arc;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, View, slug};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::convert::heartbeat::{draft_noting, edited, heartbeat_to_wire};
+use vigilmon_proto::convert::heartbeat::{draft_noting, edited_noting, heartbeat_to_wire};
 use vigilmon_proto::convert::span;
 use vigilmon_proto::v1;
 
 use super::filter::Filter;
 use super::warnings::unrouted;
-use super::{ApiError, Editor, Result, Viewer, error, etag, page, ping, uptime};
+use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page, ping, uptime};
 use crate::token;
 
 pub(crate) async fn list(
@@ -27,9 +27,8 @@ pub(crate) async fn list(
         let takes = |one: &&Arc<Heartbeat>| {
             filter.takes(&one.spec.labels, || status(one.id).map(i32::from))
         };
-        let wanted: Vec<_> = directory.heartbeats().filter(takes).collect();
-        let found = page.of(wanted.iter().copied(), |one| one.spec.name.as_str());
-        (found, wanted.len())
+        let wanted = directory.heartbeats().filter(takes);
+        page.of_sorted(wanted, 0, |one| one.spec.name.as_str())
     };
     let ids = found.iter().map(|heartbeat| heartbeat.id).collect();
     let views = ctx.heartbeat_views(Some(ids)).await?;
@@ -66,20 +65,21 @@ pub(crate) async fn validate_create(
     ctx: &Editor,
     request: v1::CreateHeartbeatRequest,
 ) -> Result<()> {
-    new_draft(ctx, request).map(drop)
+    let name = request.heartbeat.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::Heartbeat, name, "");
+    error::combine_problems(taken, new_draft(ctx, request))
 }
 
 pub(crate) async fn update(
     ctx: &Editor,
     request: v1::UpdateHeartbeatRequest,
 ) -> Result<v1::Heartbeat> {
-    let given = request
-        .heartbeat
-        .ok_or_else(|| error::absent("heartbeat"))?;
+    let given = error::required(request.heartbeat, "heartbeat")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let (id, version) = (stored.id.to_string(), etag(&given.etag));
-    let edit = move |stored: &HeartbeatSpec| edited(stored, &given, &mask);
+    let (editor, former) = (ctx.clone(), Arc::clone(&stored));
+    let edit = move |spec: &HeartbeatSpec| edited_draft(&editor, &former, spec, &given, &mask);
     let heartbeat = ctx.update_heartbeat(&id, version, edit).await?;
     let mut wire = after_change(ctx, Some(&stored), &heartbeat).await;
     let former = slug(stored.spec.name.as_str());
@@ -93,20 +93,20 @@ pub(crate) async fn validate_update(
     ctx: &Editor,
     request: v1::UpdateHeartbeatRequest,
 ) -> Result<()> {
-    let given = request
-        .heartbeat
-        .ok_or_else(|| error::absent("heartbeat"))?;
+    let given = error::required(request.heartbeat, "heartbeat")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let draft = edited(&stored.spec, &given, &mask)?;
-    ctx.directory().check_heartbeat(&draft, Some(&stored))?;
-    Ok(())
+    let taken = names::in_use(ctx, Object::Heartbeat, &given.name, &request.r#ref);
+    error::combine_problems(
+        taken,
+        edited_draft(ctx, &stored, &stored.spec, &given, &mask),
+    )
 }
 
 pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteHeartbeatRequest) -> Result<()> {
     find(ctx, &request.r#ref)?;
-    ctx.remove_heartbeat(&request.r#ref, etag(&request.etag))
-        .await
+    let version = etag(&request.etag);
+    ctx.remove_heartbeat(&request.r#ref, version).await
 }
 
 pub(crate) async fn pause(
@@ -147,20 +147,32 @@ pub(crate) async fn rotate_token(
 pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Heartbeat>> {
     ctx.heartbeat(reference)
         .map_err(|error| match ctx.monitor(reference) {
-            Ok(_) => ApiError::from(error).or_hint("this is a monitor: use `vigilmon monitor`"),
+            Ok(_) => ApiError::from(error).with_hint("this is a monitor: use `vigilmon monitor`"),
             Err(_) => error.into(),
         })
 }
 
 /// Converts and validates a new heartbeat.
 fn new_draft(ctx: &Viewer, request: v1::CreateHeartbeatRequest) -> Result<HeartbeatDraft> {
-    let given = request
-        .heartbeat
-        .ok_or_else(|| error::absent("heartbeat"))?;
+    let given = error::required(request.heartbeat, "heartbeat")?;
     let mut problems = Problems::none();
     let draft = draft_noting(&given.name, &given.spec.unwrap_or_default(), &mut problems);
     error::combine_problems(problems, ctx.directory().check_heartbeat(&draft, None))?;
     Ok(draft)
+}
+
+/// Applies an update to `spec`, the latest settings of `stored`, and validates the result.
+fn edited_draft(
+    ctx: &Viewer,
+    stored: &Heartbeat,
+    spec: &HeartbeatSpec,
+    given: &v1::Heartbeat,
+    mask: &[String],
+) -> Result<HeartbeatDraft, Problems> {
+    let mut problems = Problems::none();
+    let draft = edited_noting(spec, given, mask, &mut problems);
+    let valid = ctx.directory().check_heartbeat(&draft, Some(stored));
+    error::merge_problems(problems, valid).or(draft)
 }
 
 async fn set_paused(ctx: &Editor, reference: &str, paused: bool) -> Result<v1::Heartbeat> {

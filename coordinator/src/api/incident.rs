@@ -115,7 +115,7 @@ async fn find_id(ctx: &Viewer, text: &str) -> Result<IncidentId> {
     let begin = text.to_ascii_lowercase();
     if begin.len() < PREFIX_MIN {
         let hint = format!("specify at least {PREFIX_MIN} characters of the incident ID");
-        return Err(error::not_found(Object::Incident, text).or_hint(&hint));
+        return Err(error::not_found(Object::Incident, text).with_hint(&hint));
     }
     let found = ctx.incidents_beginning(&begin).await;
     match found?[..] {

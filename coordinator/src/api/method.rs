@@ -7,6 +7,7 @@ use futures_util::{Stream, StreamExt, TryStreamExt};
 use prost::Message;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::Request;
+use vigilmon_proto::convert::lists::check_lengths;
 use vigilmon_proto::limits::REQUEST_MAX;
 
 use super::methods::METHODS;
@@ -69,11 +70,15 @@ impl Method {
 
     /// Calls the method with an encoded request.
     pub(crate) async fn call(&self, viewer: Viewer, request: Bytes) -> Result<Reply> {
+        check_lengths(self.name, &request)?;
         (self.handler)(viewer, request).await
     }
 
     /// The field errors that a call would return. Empty if the method has no validator.
     pub(crate) async fn validate(&self, viewer: Viewer, request: Bytes) -> Problems {
+        if let Err(problems) = check_lengths(self.name, &request) {
+            return problems;
+        }
         if let Some(validator) = self.validator
             && let Err(ApiError::Invalid(problems)) = validator(viewer, request).await
         {

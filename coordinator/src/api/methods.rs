@@ -8,10 +8,12 @@ use super::*;
 
 const VIEW_PING_URLS: &str = "view ping URLs or the ping key";
 
-/// A row is `"Service/Rpc" Role function;`, optionally with other fields of [`Method`] in braces.
+/// A row is `"Service/Rpc" Role function;`. The function can be followed by its validator, and by other
+/// fields of [`Method`] in braces.
 macro_rules! methods {
-    ($($name:literal $role:ident $function:path $({ $($field:ident: $value:expr),* })?;)*) => {
+    ($($name:literal $role:ident $function:path $(, $validator:path)? $({ $($field:ident: $value:expr),* })?;)*) => {
         pub(super) static METHODS: &[Method] = &[$(Method {
+            $(validator: Some(handler!($role, $validator)),)?
             $($($field: $value,)*)?
             ..Method::new($name, RequiredRole::$role, handler!($role, $function))
         }),*];
@@ -21,21 +23,21 @@ macro_rules! methods {
 methods! {
     "RouteService/ListRoutes" Viewer route::list;
     "RouteService/GetRoute" Viewer route::get;
-    "RouteService/CreateRoute" Editor route::create { validator: Some(handler!(Editor, route::validate_create)) };
-    "RouteService/UpdateRoute" Editor route::update { validator: Some(handler!(Editor, route::validate_update)) };
+    "RouteService/CreateRoute" Editor route::create, route::validate_create;
+    "RouteService/UpdateRoute" Editor route::update, route::validate_update;
     "RouteService/DeleteRoute" Editor route::delete;
     "RouteService/Explain" Viewer route::explain;
 
     "SilenceService/ListSilences" Viewer silence::list;
-    "SilenceService/CreateSilence" Editor silence::create { validator: Some(handler!(Editor, silence::validate_create)) };
+    "SilenceService/CreateSilence" Editor silence::create, silence::validate_create;
     "SilenceService/DeleteSilence" Editor silence::delete;
 
     "StatusPageService/ListStatusPages" Viewer status_page::list;
     "StatusPageService/GetStatusPage" Viewer status_page::get;
-    "StatusPageService/CreateStatusPage" Editor status_page::create { validator: Some(handler!(Editor, status_page::validate_create)) };
-    "StatusPageService/UpdateStatusPage" Editor status_page::update { validator: Some(handler!(Editor, status_page::validate_update)) };
+    "StatusPageService/CreateStatusPage" Editor status_page::create, status_page::validate_create;
+    "StatusPageService/UpdateStatusPage" Editor status_page::update, status_page::validate_update;
     "StatusPageService/DeleteStatusPage" Editor status_page::delete;
-    "StatusPageService/CreatePost" Editor status_page::create_post;
+    "StatusPageService/CreatePost" Editor status_page::create_post, status_page::validate_post;
     "StatusPageService/DeletePost" Editor status_page::delete_post;
 
     "IncidentService/ListIncidents" Viewer incident::list;
@@ -49,18 +51,18 @@ methods! {
 
     "ConfigService/Export" Viewer config::export;
     "ConfigService/PreviewRemoval" Viewer config::preview_removal;
-    "ConfigService/Plan" Editor config::plan { request_max: CONFIGURATION_MAX };
-    "ConfigService/Apply" Editor config::apply { request_max: CONFIGURATION_MAX };
+    "ConfigService/Plan" Editor config::plan, config::validate_plan { request_max: CONFIGURATION_MAX };
+    "ConfigService/Apply" Editor config::apply, config::validate_apply { request_max: CONFIGURATION_MAX };
     "ConfigService/ReassignRegion" Editor config::reassign_region;
 
     "MonitorService/ListMonitors" Viewer monitor::list;
     "MonitorService/GetMonitor" Viewer monitor::get;
-    "MonitorService/CreateMonitor" Editor monitor::create { validator: Some(handler!(Editor, monitor::validate_create)) };
-    "MonitorService/UpdateMonitor" Editor monitor::update { validator: Some(handler!(Editor, monitor::validate_update)) };
+    "MonitorService/CreateMonitor" Editor monitor::create, monitor::validate_create;
+    "MonitorService/UpdateMonitor" Editor monitor::update, monitor::validate_update;
     "MonitorService/DeleteMonitor" Editor monitor::delete;
     "MonitorService/Pause" Editor monitor::pause;
     "MonitorService/Resume" Editor monitor::resume;
-    "MonitorService/Check" Editor monitor::check;
+    "MonitorService/Check" Editor monitor::check, monitor::validate_check;
     "MonitorService/GetState" Viewer monitor::state;
 
     "ResultService/ListResults" Viewer result::list;
@@ -69,8 +71,8 @@ methods! {
 
     "HeartbeatService/ListHeartbeats" Viewer heartbeat::list;
     "HeartbeatService/GetHeartbeat" Viewer heartbeat::get;
-    "HeartbeatService/CreateHeartbeat" Editor heartbeat::create { validator: Some(handler!(Editor, heartbeat::validate_create)) };
-    "HeartbeatService/UpdateHeartbeat" Editor heartbeat::update { validator: Some(handler!(Editor, heartbeat::validate_update)) };
+    "HeartbeatService/CreateHeartbeat" Editor heartbeat::create, heartbeat::validate_create;
+    "HeartbeatService/UpdateHeartbeat" Editor heartbeat::update, heartbeat::validate_update;
     "HeartbeatService/DeleteHeartbeat" Editor heartbeat::delete;
     "HeartbeatService/Pause" Editor heartbeat::pause;
     "HeartbeatService/Resume" Editor heartbeat::resume;
@@ -83,8 +85,8 @@ methods! {
 
     "ChannelService/ListChannels" Viewer channel::list;
     "ChannelService/GetChannel" Viewer channel::get;
-    "ChannelService/CreateChannel" Editor channel::create { validator: Some(handler!(Editor, channel::validate_create)) };
-    "ChannelService/UpdateChannel" Editor channel::update { validator: Some(handler!(Editor, channel::validate_update)) };
+    "ChannelService/CreateChannel" Editor channel::create, channel::validate_create;
+    "ChannelService/UpdateChannel" Editor channel::update, channel::validate_update;
     "ChannelService/DeleteChannel" Editor channel::delete;
     "ChannelService/ListDeliveries" Viewer delivery::list;
     "ChannelService/Test" Editor delivery::test;
@@ -95,15 +97,15 @@ methods! {
     "FleetService/ListRegions" Viewer fleet::list_regions;
     "FleetService/ListCoordinators" Viewer fleet::list_coordinators;
     "FleetService/RevokeAgent" Admin fleet::revoke_agent;
-    "FleetService/CreateRegion" Admin fleet::create_region;
-    "FleetService/UpdateRegion" Admin fleet::update_region;
+    "FleetService/CreateRegion" Admin fleet::create_region, fleet::validate_create_region;
+    "FleetService/UpdateRegion" Admin fleet::update_region, fleet::validate_update_region;
     "FleetService/DeleteRegion" Admin fleet::delete_region;
     "FleetService/ListAgentTokens" Admin fleet::list_agent_tokens;
-    "FleetService/CreateAgentToken" Admin fleet::create_agent_token;
+    "FleetService/CreateAgentToken" Admin fleet::create_agent_token, fleet::validate_agent_token;
     "FleetService/RevokeAgentToken" Admin fleet::revoke_agent_token;
 
     "TokenService/ListTokens" Admin token::list;
-    "TokenService/CreateToken" Admin token::create;
+    "TokenService/CreateToken" Admin token::create, token::validate_create;
     "TokenService/RevokeToken" Admin token::revoke;
 
     "AuditService/ListAuditEntries" Admin audit::list;

@@ -39,6 +39,7 @@ pub(crate) mod incident;
 mod method;
 mod methods;
 pub(crate) mod monitor;
+mod names;
 mod page;
 pub(crate) mod ping;
 mod result;

@@ -12,20 +12,23 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{Monitor, MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::monitor::{
-    draft_over, edited, edited_masked, monitor_to_wire, state_to_wire,
+    draft_over, edited_masked, edited_noting, monitor_to_wire, state_to_wire,
 };
 use vigilmon_proto::convert::outcome::outcome_to_wire;
 use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::convert::{duration, timestamp};
-use vigilmon_proto::v1;
+use vigilmon_proto::v1::{self, check_monitor_request::Target};
 
 use super::filter::Filter;
 use super::warnings::{add_warning, unrouted};
-use super::{ApiError, Editor, RequiredRole, Result, Streaming, Viewer, error, etag, page, uptime};
+use super::{
+    ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, error, etag, names, page,
+    uptime,
+};
 use crate::engine::{CheckRow, CheckTarget};
 
 /// The name under which an unsaved monitor is checked.
-pub(crate) const UNSTORED: &str = "check";
+pub(crate) const INLINE_CHECK_NAME: &str = "check";
 
 pub(crate) async fn list(
     ctx: &Viewer,
@@ -71,15 +74,16 @@ pub(crate) async fn create_from(
     request: v1::CreateMonitorRequest,
     source: Option<&Monitor>,
 ) -> Result<v1::Monitor> {
-    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    let given = error::required(request.monitor, "monitor")?;
     let draft = draft(ctx, &given.name, &given.spec.unwrap_or_default(), source)?;
     let monitor = ctx.add_monitor(draft, request.paused).await?;
     Ok(after_change(ctx, None, &monitor).await)
 }
 
 pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateMonitorRequest) -> Result<()> {
-    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
-    validate_from(ctx, &given.name, &given.spec.unwrap_or_default(), None)
+    let given = error::required(request.monitor, "monitor")?;
+    let valid = validate_from(ctx, &given.name, &given.spec.unwrap_or_default(), None);
+    error::combine_problems(names::in_use(ctx, Object::Monitor, &given.name, ""), valid)
 }
 
 /// Validates a complete monitor in which each `…` stands for the corresponding secret of `source`.
@@ -94,20 +98,17 @@ pub(crate) fn validate_from(
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<v1::Monitor> {
-    let is_admin = ctx.has_role(RequiredRole::Admin);
-    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    let given = error::required(request.monitor, "monitor")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let (id, version) = (stored.id.to_string(), etag(&given.etag));
     let has_edit = request.paused.is_none() || !mask.is_empty();
     let (report_moved, mut moved) = oneshot::channel();
+    let editor = ctx.clone();
     // Checked inside the edit, so that a concurrent update cannot add a secret unnoticed.
     let edit = move |stored: &MonitorSpec| {
-        let (draft, moved) = edited_draft(stored, &given, &mask)?;
+        let (draft, moved) = edited_draft(&editor, stored, &given, &mask)?;
         if let Some(moved) = moved {
-            if !is_admin {
-                return Err(moved.problems());
-            }
             // Fails only if the client has disconnected.
             let _ = report_moved.send(moved);
         }
@@ -125,19 +126,24 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
 }
 
 pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<()> {
-    let given = request.monitor.ok_or_else(|| error::absent("monitor"))?;
+    let given = error::required(request.monitor, "monitor")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let (draft, moved) = edited_draft(&stored.spec, &given, &mask)?;
-    let moved = moved.filter(|_| !ctx.has_role(RequiredRole::Admin));
-    let problems = moved.map(|moved| moved.problems()).unwrap_or_default();
-    error::combine_problems(problems, ctx.check_draft(&draft))
+    if request.paused.is_some() && mask.is_empty() {
+        return Ok(());
+    }
+    let edited = edited_draft(ctx, &stored.spec, &given, &mask);
+    let valid = edited.and_then(|(draft, _)| ctx.check_draft(&draft));
+    error::combine_problems(
+        names::in_use(ctx, Object::Monitor, &given.name, &request.r#ref),
+        valid,
+    )
 }
 
 pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteMonitorRequest) -> Result<()> {
     find(ctx, &request.r#ref)?;
-    ctx.remove_monitor(&request.r#ref, etag(&request.etag))
-        .await
+    let version = etag(&request.etag);
+    ctx.remove_monitor(&request.r#ref, version).await
 }
 
 pub(crate) async fn pause(ctx: &Editor, request: v1::PauseMonitorRequest) -> Result<v1::Monitor> {
@@ -156,6 +162,13 @@ pub(crate) async fn check(
     Ok(Streaming::new(rows.map(|row| row_to_wire(&row))))
 }
 
+pub(crate) async fn validate_check(ctx: &Editor, request: v1::CheckMonitorRequest) -> Result<()> {
+    match error::required(request.target, "target")? {
+        Target::Ref(_) => Ok(()),
+        Target::Spec(spec) => validate_from(ctx, INLINE_CHECK_NAME, &spec, None),
+    }
+}
+
 /// Starts an on-demand check. In an inline specification, each `…` stands for the corresponding secret
 /// of `source`.
 pub(crate) fn check_from(
@@ -163,10 +176,10 @@ pub(crate) fn check_from(
     request: v1::CheckMonitorRequest,
     source: Option<&Monitor>,
 ) -> Result<BoxStream<'static, CheckRow>> {
-    let target = match request.target.ok_or_else(|| error::absent("target"))? {
-        v1::check_monitor_request::Target::Ref(reference) => CheckTarget::Monitor(reference),
-        v1::check_monitor_request::Target::Spec(spec) => {
-            CheckTarget::Inline(Box::new(draft(ctx, UNSTORED, &spec, source)?))
+    let target = match error::required(request.target, "target")? {
+        Target::Ref(reference) => CheckTarget::Monitor(reference),
+        Target::Spec(spec) => {
+            CheckTarget::Inline(Box::new(draft(ctx, INLINE_CHECK_NAME, &spec, source)?))
         }
     };
     let (count, rows) = ctx.check(target)?;
@@ -200,14 +213,26 @@ fn draft(
     Ok(draft)
 }
 
-/// Applies an update, and finds the stored secrets that it would send to another destination.
+/// Applies an update, and finds the stored secrets that it would send to another destination, which only
+/// an admin may do. If it fails, the error includes the problems that the engine would find.
 fn edited_draft(
+    ctx: &Editor,
     stored: &MonitorSpec,
     given: &v1::Monitor,
     mask: &[String],
 ) -> Result<(MonitorDraft, Option<MovedSecrets>), Problems> {
-    let draft = edited(stored, given, mask)?;
+    let mut problems = Problems::none();
+    let draft = edited_noting(stored, given, mask, &mut problems);
     let moved = moved_secrets(stored, &edited_masked(stored, given, mask), &draft);
+    if let Some(moved) = moved
+        .as_ref()
+        .filter(|_| !ctx.has_role(RequiredRole::Admin))
+    {
+        problems.extend(moved.problems());
+    }
+    if !problems.is_empty() {
+        return Err(error::merge_problems(problems, ctx.check_draft(&draft)));
+    }
     Ok((draft, moved))
 }
 
@@ -222,7 +247,9 @@ fn to_wire(ctx: &Viewer, monitor: &Monitor, view: Option<&View>) -> v1::Monitor 
 pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Monitor>> {
     ctx.monitor(reference)
         .map_err(|error| match ctx.heartbeat(reference) {
-            Ok(_) => ApiError::from(error).or_hint("this is a heartbeat: use `vigilmon heartbeat`"),
+            Ok(_) => {
+                ApiError::from(error).with_hint("this is a heartbeat: use `vigilmon heartbeat`")
+            }
             Err(_) => error.into(),
         })
 }

@@ -1,5 +1,5 @@
-//! Pages of lists. A token says behind which item the next page begins, so that what is added or
-//! removed meanwhile neither repeats nor hides the others.
+//! Pagination. A page token identifies the last item of the previous page, so concurrent changes neither
+//! repeat nor skip other items.
 
 use prost::Message;
 use vigilmon_common::name::NAME_MAX;
@@ -7,9 +7,9 @@ use vigilmon_proto::limits::PAGE_BYTES;
 
 use super::{Result, error};
 
-/// Items of a page where the caller does not say.
+/// The default page size.
 const SIZE_DEFAULT: usize = 100;
-/// Most items of a page.
+/// The maximum page size.
 pub(crate) const SIZE_MAX: usize = 1000;
 /// Longest token that is read, in bytes: a name of the longest letters, and what stands before it.
 const TOKEN_MAX: usize = 2 + 4 * NAME_MAX;
@@ -32,7 +32,7 @@ pub(super) fn skip(requested: i32) -> Result<usize> {
     usize::try_from(requested).map_err(|_| error::invalid_field("skip", "must not be negative", ""))
 }
 
-/// What a page token says; `None` for the first page.
+/// Parses a page token. Returns `None` for the first page.
 pub(super) fn token<T>(text: &str, read: impl FnOnce(&str) -> Option<T>) -> Result<Option<T>> {
     if text.is_empty() {
         return Ok(None);

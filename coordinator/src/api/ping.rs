@@ -7,7 +7,7 @@ use vigilmon_proto::convert::heartbeat::ping_to_wire;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::{Editor, Object, Result, Viewer, error, heartbeat, page};
+use super::{ApiError, Editor, Object, Result, Viewer, error, heartbeat, page};
 use crate::secret::{OpenError, SecretKey};
 use crate::token;
 
@@ -18,7 +18,7 @@ pub(crate) async fn list(
     let size = page::size(request.page_size)?;
     let heartbeat = heartbeat::find(ctx, &request.r#ref)?;
     // Read all retained pings, because a run may have started before the requested page.
-    let pings = ctx.pings(&heartbeat, PINGS_KEPT).await?;
+    let pings = ctx.pings(heartbeat.id, PINGS_KEPT).await?;
     let views = ctx.heartbeat_views(Some(vec![heartbeat.id])).await?;
     let view = views.get(&heartbeat.id);
     let marks = marks(&pings, view.map_or(&[], |view| &view.given_up));
@@ -31,12 +31,18 @@ pub(crate) async fn list(
 pub(crate) async fn body(ctx: &Viewer, request: v1::GetPingBodyRequest) -> Result<v1::PingBody> {
     let heartbeat = heartbeat::find(ctx, &request.r#ref)?;
     let data = ctx
-        .ping_body(&heartbeat, request.number)
+        .ping_body(heartbeat.id, request.number)
         .await?
         .ok_or_else(|| {
-            let reference = format!("{} of {}", request.number, request.r#ref);
-            let hint = "only the bodies of a heartbeat's last 10 pings are retained";
-            error::not_found(Object::PingBody, &reference).or_hint(hint)
+            let (number, name) = (request.number, &heartbeat.spec.name);
+            ApiError::NotFound {
+                object: Object::PingBody,
+                reference: format!("{number} of {name}"),
+                message: format!(
+                    "the body of ping {number} of heartbeat `{name}` does not exist; only the bodies \
+                     of a heartbeat's last 10 pings are retained"
+                ),
+            }
         })?;
     Ok(v1::PingBody { data })
 }
@@ -79,11 +85,11 @@ pub(crate) async fn rotate_key(ctx: &Editor, _: v1::RotatePingKeyRequest) -> Res
 }
 
 pub(crate) fn current_url(ctx: &Editor, heartbeat: &Heartbeat) -> Result<String, OpenError> {
-    url_below(ctx.public_url(), ctx.secret_key(), heartbeat)
+    url_with_base(ctx.public_url(), ctx.secret_key(), heartbeat)
 }
 
 /// The current ping URL of a heartbeat. `base` has no trailing slash.
-pub(crate) fn url_below(
+pub(crate) fn url_with_base(
     base: &str,
     key: &SecretKey,
     heartbeat: &Heartbeat,

@@ -13,7 +13,7 @@ use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire, updat
 use vigilmon_proto::v1;
 
 use super::warnings::unrouted_since;
-use super::{Editor, Object, Result, Viewer, error, etag, page};
+use super::{Editor, Object, Result, Viewer, error, etag, names, page};
 
 /// The route that an update replaces, and its expected version.
 type Replaces = (RouteId, Option<u64>);
@@ -41,16 +41,31 @@ pub(crate) async fn create(ctx: &Editor, request: v1::CreateRouteRequest) -> Res
 }
 
 pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateRouteRequest) -> Result<()> {
-    new_draft(ctx, request).map(drop)
+    let name = request.route.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::Route, name, "");
+    error::combine_problems(taken, new_draft(ctx, request))
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<v1::Route> {
-    let (draft, replaces) = edited_draft(ctx, request)?;
-    save(ctx, draft, Some(replaces)).await
+    let given = error::required(request.route, "route")?;
+    let stored = find(ctx, &request.r#ref)?;
+    error::check_etag(
+        &given.etag,
+        stored.version,
+        Object::Route,
+        stored.name.as_str(),
+    )?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let draft = edited_draft(ctx, &stored, &given, &mask)?;
+    save(ctx, draft, Some((stored.id, etag(&given.etag)))).await
 }
 
 pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<()> {
-    edited_draft(ctx, request).map(drop)
+    let given = error::required(request.route, "route")?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let taken = names::in_use(ctx, Object::Route, &given.name, &request.r#ref);
+    error::combine_problems(taken, edited_draft(ctx, &stored, &given, &mask))
 }
 
 pub(crate) async fn delete(
@@ -116,23 +131,18 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
 }
 
 fn new_draft(ctx: &Viewer, request: v1::CreateRouteRequest) -> Result<RouteDraft> {
-    let given = request.route.ok_or_else(|| error::absent("route"))?;
+    let given = error::required(request.route, "route")?;
     draft(ctx, given, &[])
 }
 
-fn edited_draft(ctx: &Viewer, request: v1::UpdateRouteRequest) -> Result<(RouteDraft, Replaces)> {
-    let given = request.route.ok_or_else(|| error::absent("route"))?;
-    let stored = find(ctx, &request.r#ref)?;
-    let mask = request.update_mask.unwrap_or_default().paths;
-    let wanted = updated(&to_wire(ctx, &stored), &given, &mask)?;
-    error::check_etag(
-        &given.etag,
-        stored.version,
-        Object::Route,
-        stored.name.as_str(),
-    )?;
-    let draft = draft(ctx, wanted, &stored.monitors)?;
-    Ok((draft, (stored.id, etag(&given.etag))))
+fn edited_draft(
+    ctx: &Viewer,
+    stored: &Route,
+    given: &v1::Route,
+    mask: &[String],
+) -> Result<RouteDraft> {
+    let wanted = updated(&to_wire(ctx, stored), given, mask)?;
+    draft(ctx, wanted, &stored.monitors)
 }
 
 /// Converts and validates a route. It may keep the `stored` monitor names even if they were deleted.

@@ -2,6 +2,7 @@
 
 use vigilmon_common::id::SilenceId;
 use vigilmon_common::notify::matching::concerns;
+use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::Silence;
 use vigilmon_proto::convert::silence::{draft_from_wire, silence_to_wire};
 use vigilmon_proto::v1;
@@ -9,18 +10,13 @@ use vigilmon_proto::v1;
 use super::{Editor, Result, Viewer};
 
 pub(crate) async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<v1::Silence> {
-    let draft = draft_from_wire(request)?;
-    let made = ctx.create_silence(draft).await?;
-    let wire = to_wire(ctx, &made);
+    let created = ctx.create_silence(draft_from_wire(request)?).await?;
+    let wire = to_wire(ctx, &created);
     let directory = ctx.directory();
-    let matches = directory
-        .monitors()
-        .any(|one| concerns(&made, &one.spec.name, &one.spec.labels, one.spec.severity))
-        || directory
-            .heartbeats()
-            .any(|one| concerns(&made, &one.spec.name, &one.spec.labels, one.spec.severity));
+    let matches_any = directory.monitors().any(|one| matches(&created, &**one))
+        || directory.heartbeats().any(|one| matches(&created, &**one));
     Ok(v1::Silence {
-        matches_nothing: !matches,
+        matches_nothing: !matches_any,
         ..wire
     })
 }
@@ -38,11 +34,11 @@ pub(crate) async fn list(
     let (routing, now) = (ctx.routing(), ctx.now());
     let mut all: Vec<&Silence> = routing.silences.iter().collect();
     all.retain(|one| request.show_over || !one.is_over(now));
-    if let Ok(job) = ctx.heartbeat(&request.monitor) {
-        all.retain(|one| concerns(one, &job.spec.name, &job.spec.labels, job.spec.severity));
+    if let Ok(heartbeat) = ctx.heartbeat(&request.monitor) {
+        all.retain(|one| matches(one, &*heartbeat));
     } else if !request.monitor.is_empty() {
-        let spec = &ctx.monitor(&request.monitor)?.spec;
-        all.retain(|one| concerns(one, &spec.name, &spec.labels, spec.severity));
+        let monitor = ctx.monitor(&request.monitor)?;
+        all.retain(|one| matches(one, &*monitor));
     }
     let silences = all.into_iter().map(|one| to_wire(ctx, one)).collect();
     Ok(v1::ListSilencesResponse { silences })
@@ -50,6 +46,11 @@ pub(crate) async fn list(
 
 pub(crate) async fn delete(ctx: &Editor, request: v1::DeleteSilenceRequest) -> Result<v1::Silence> {
     Ok(to_wire(ctx, &ctx.remove_silence(request.r#ref).await?))
+}
+
+fn matches<'a>(silence: &Silence, watched: impl Into<Watched<'a>>) -> bool {
+    let watched = watched.into();
+    concerns(silence, watched.name, watched.labels, watched.severity)
 }
 
 fn to_wire(ctx: &Viewer, silence: &Silence) -> v1::Silence {

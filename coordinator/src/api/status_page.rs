@@ -1,13 +1,13 @@
 //! Status pages.
 
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{self, Known, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_proto::convert::status_page::{
     draft_from_wire, post_status, post_to_wire, status_page_to_wire, updated,
 };
 use vigilmon_proto::v1;
 
-use super::{ApiError, Editor, Result, Viewer, error, etag, page};
+use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page};
 
 /// How often an update without an etag is attempted while others edit the same page.
 const EDIT_TRIES: u32 = 10;
@@ -42,15 +42,17 @@ pub(crate) async fn create(
     ctx: &Editor,
     request: v1::CreateStatusPageRequest,
 ) -> Result<v1::StatusPage> {
-    let made = ctx.save_status_page(new_draft(ctx, request)?, None).await?;
-    Ok(to_wire(ctx, &made))
+    let created = ctx.save_status_page(new_draft(ctx, request)?, None).await?;
+    Ok(to_wire(ctx, &created))
 }
 
 pub(crate) async fn validate_create(
     ctx: &Editor,
     request: v1::CreateStatusPageRequest,
 ) -> Result<()> {
-    new_draft(ctx, request).map(drop)
+    let name = request.status_page.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::StatusPage, name, "");
+    error::combine_problems(taken, new_draft(ctx, request))
 }
 
 pub(crate) async fn update(
@@ -77,7 +79,10 @@ pub(crate) async fn validate_update(
     ctx: &Editor,
     request: v1::UpdateStatusPageRequest,
 ) -> Result<()> {
-    edited_draft(ctx, &ctx.status_page(&request.r#ref)?.page, &request).map(drop)
+    let stored = ctx.status_page(&request.r#ref)?;
+    let name = request.status_page.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::StatusPage, name, &request.r#ref);
+    error::combine_problems(taken, edited_draft(ctx, &stored.page, &request))
 }
 
 pub(crate) async fn delete(
@@ -93,13 +98,26 @@ pub(crate) async fn create_post(
     ctx: &Editor,
     request: v1::CreatePostRequest,
 ) -> Result<v1::StatusPagePost> {
-    let post = request.post.ok_or_else(|| error::absent("post"))?;
-    let status = post_status(post.status).ok_or_else(|| {
+    let (status, text) = new_post(request.post)?;
+    Ok(post_to_wire(&ctx.post(&request.r#ref, status, text).await?))
+}
+
+pub(crate) async fn validate_post(_: &Editor, request: v1::CreatePostRequest) -> Result<()> {
+    new_post(request.post).map(drop)
+}
+
+fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, String)> {
+    let post = error::required(post, "post")?;
+    let mut problems = Problems::none();
+    let status = post_status(post.status);
+    if status.is_none() {
         let remedy = "use investigating, identified, monitoring or resolved";
-        error::invalid_field("status", "is missing or invalid", remedy)
-    })?;
-    let made = ctx.post(&request.r#ref, status, post.text).await?;
-    Ok(post_to_wire(&made))
+        problems.add("status", "is missing or invalid", remedy);
+    }
+    let text = status_page::text(&post.text).map_err(|cause| {
+        problems.add("text", cause, "enter a message of at most 4,000 characters")
+    });
+    status.zip(text.ok()).ok_or_else(|| problems.into())
 }
 
 pub(crate) async fn delete_post(
@@ -119,8 +137,7 @@ pub(crate) fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
 }
 
 fn new_draft(ctx: &Viewer, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
-    let given = request.status_page;
-    draft(ctx, given.ok_or_else(|| error::absent("status_page"))?)
+    draft(ctx, error::required(request.status_page, "status_page")?)
 }
 
 fn edited_draft(
@@ -128,8 +145,7 @@ fn edited_draft(
     stored: &StatusPage,
     request: &v1::UpdateStatusPageRequest,
 ) -> Result<StatusPageDraft> {
-    let given = request.status_page.as_ref();
-    let given = given.ok_or_else(|| error::absent("status_page"))?;
+    let given = error::required(request.status_page.as_ref(), "status_page")?;
     let mask = request.update_mask.clone().unwrap_or_default().paths;
     draft(ctx, updated(&to_wire(ctx, stored), given, &mask)?)
 }

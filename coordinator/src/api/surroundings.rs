@@ -28,7 +28,7 @@ pub struct Enrollment {
     pub ca: Vec<u8>,
 }
 
-/// See the module.
+/// The coordinator's environment, for diagnostics and join tokens.
 #[derive(Clone, Default)]
 pub struct Surroundings {
     /// The SMTP server, if one is configured.

@@ -13,27 +13,24 @@ use crate::store::{ApiTokenRecord, Role};
 
 /// Longest label of a token, in characters.
 const LABEL_MAX: usize = 100;
-/// Longest life of a token that has an end.
+/// The longest lifetime of a token that expires.
 const TTL_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
-/// Shortest life of a token.
+/// The shortest lifetime of a token.
 const TTL_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) async fn create(
     ctx: &Admin,
     request: v1::CreateTokenRequest,
 ) -> Result<v1::CreateTokenResponse> {
-    let mut problems = Problems::none();
-    let token = NewApiToken {
-        role: role(request.role(), &mut problems),
-        label: label(&request.label, &mut problems),
-        ttl: ttl(request.ttl.as_ref(), &mut problems),
-    };
-    let token = problems.or(token)?;
-    let (record, secret) = ctx.create_api_token(token).await?;
+    let (record, secret) = ctx.create_api_token(new_token(&request)?).await?;
     Ok(v1::CreateTokenResponse {
         token: Some(to_wire(&record)),
         secret,
     })
+}
+
+pub(crate) async fn validate_create(_: &Admin, request: v1::CreateTokenRequest) -> Result<()> {
+    new_token(&request).map(drop)
 }
 
 pub(crate) async fn list(ctx: &Admin, _: v1::ListTokensRequest) -> Result<v1::ListTokensResponse> {
@@ -46,7 +43,17 @@ pub(crate) async fn revoke(ctx: &Admin, request: v1::RevokeTokenRequest) -> Resu
     Ok(to_wire(&ctx.revoke_api_token(&request.r#ref).await?))
 }
 
-/// A label as tokens of both kinds may have it.
+fn new_token(request: &v1::CreateTokenRequest) -> Result<NewApiToken> {
+    let mut problems = Problems::none();
+    let token = NewApiToken {
+        role: role(request.role(), &mut problems),
+        label: label(&request.label, &mut problems),
+        ttl: ttl(request.ttl.as_ref(), &mut problems),
+    };
+    Ok(problems.or(token)?)
+}
+
+/// Validates the label of an API or agent token.
 pub(super) fn label(text: &str, problems: &mut Problems) -> String {
     let label = text.trim();
     let is_invalid = label.chars().count() > LABEL_MAX || label.chars().any(char::is_control);

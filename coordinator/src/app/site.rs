@@ -112,7 +112,7 @@ impl Demo {
     /// # Errors
     /// The key cannot decrypt the heartbeat's token.
     pub fn ping_url(&self, heartbeat: &Heartbeat) -> Result<String, OpenError> {
-        ping::url_below(&format!("http://{}", self.http), &self.key, heartbeat)
+        ping::url_with_base(&format!("http://{}", self.http), &self.key, heartbeat)
     }
 
     pub(crate) fn access(&self) -> DemoAccess {

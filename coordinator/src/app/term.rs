@@ -185,11 +185,11 @@ impl Term {
             demo: demo.as_ref().map(|demo| demo.site.clone()),
         };
         let agents = AgentSessions::new(engine.clone(), self.streams.clone());
-        let gateway = Gateway::new(api.clone());
+        let gateway = Gateway::new(api);
         let rate_limited = process.counters.rate_limited.clone();
         let rest = rest::router(gateway.clone(), process.options.api_rate, rate_limited);
         let services = Services {
-            grpc: grpc::router(api, agents, process.options.reflection).await?,
+            grpc: grpc::router(gateway.clone(), agents, process.options.reflection).await?,
             metrics: http::metrics_router(site.clone()),
             http: Routes {
                 status_pages: Some(site.status_pages.clone()),

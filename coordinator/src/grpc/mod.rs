@@ -34,13 +34,13 @@ mod methods;
 
 /// The services that do not require an API token.
 const OPEN: [&str; 2] = ["/grpc.health.v1.Health/", "/vigilmon.v1.AgentService/"];
-/// How often a connection without traffic is tested.
+/// The interval of HTTP/2 keepalive pings.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
-/// How long the answer to such a test may take.
+/// The timeout of a keepalive ping.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a new connection may stay open without a call.
 pub(crate) const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Calls at once on one connection.
+/// The maximum number of concurrent calls on one connection.
 const STREAMS_MAX: u32 = 256;
 /// Largest header section of a call, in bytes: what the HTTP server takes may be forwarded here.
 const HEADERS_MAX: u32 = 80 * 1024;
@@ -62,7 +62,7 @@ where
     A: AgentService,
     IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
-    let router = router(api, agents, reflection).await?;
+    let router = router(Gateway::new(api), agents, reflection).await?;
     let answer = move |request| {
         router
             .clone()
@@ -105,9 +105,9 @@ where
     Ok(())
 }
 
-/// All services, behind the check of who calls.
+/// All services. Except for those in [`OPEN`], they require an API token.
 pub(crate) async fn router(
-    api: Api,
+    gateway: Gateway,
     agents: impl AgentService,
     reflection: bool,
 ) -> anyhow::Result<Router> {
@@ -124,7 +124,7 @@ pub(crate) async fn router(
             .add_service(descriptors().build_v1()?)
             .add_service(descriptors().build_v1alpha()?);
     }
-    let (gateway, others) = (Gateway::new(api), others.prepare());
+    let others = others.prepare();
     let service = move |request| dispatch(gateway.clone(), others.clone(), request);
     Ok(Router::new().fallback_service(tower::service_fn(service)))
 }

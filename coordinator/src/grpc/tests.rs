@@ -12,6 +12,7 @@ mod scene;
 mod status_pages;
 mod unjudged;
 mod uptime;
+mod validation;
 
 use vigilmon_proto::v1;
 

@@ -99,6 +99,12 @@ impl Hosts {
             || host.eq_ignore_ascii_case("localhost")
             || host.eq_ignore_ascii_case(&self.public)
     }
+
+    /// Whether a request is for one of them, or was accepted by the standby that forwarded it.
+    fn allow_request(&self, request: &Request) -> bool {
+        request.extensions().get::<KnownHost>().is_some()
+            || named_host(request).is_some_and(|host| self.allow(host))
+    }
 }
 
 /// A Host header without its port.
@@ -136,10 +142,16 @@ pub(crate) fn router_with_gateway(
     demo: Option<demo::Demo>,
 ) -> Router {
     let health = Health::of(&site);
+    let (sessions, ack_links) = (site.session_access(), site.ack_access());
     let guarded = Router::new()
         .route("/metrics", get(metrics))
         .with_state((gateway.clone(), health.clone()))
-        .merge(pages::router(&site, gateway))
+        .merge(pages::router(
+            gateway,
+            sessions,
+            ack_links,
+            Arc::clone(&site.public_url),
+        ))
         .merge(status::router(site.status_pages.clone()));
     let guarded = match demo {
         Some(demo) => guarded.merge(demo::router(demo)),
@@ -176,8 +188,7 @@ async fn bound_time(request: Request, next: Next) -> Response {
 }
 
 async fn check_host(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) -> Response {
-    let is_known = request.extensions().get::<KnownHost>().is_some();
-    if is_known || named_host(&request).is_some_and(|host| hosts.allow(host)) {
+    if hosts.allow_request(&request) {
         return next.run(request).await;
     }
     let text = "unknown hostname; set VIGILMON_PUBLIC_URL or --public-url to the URL that users \

@@ -67,6 +67,18 @@ pub fn edited(
     mask: &[String],
 ) -> Result<HeartbeatDraft, Problems> {
     let mut problems = Problems::none();
+    let draft = edited_noting(stored, given, mask, &mut problems);
+    problems.or(draft)
+}
+
+/// Like [`edited`], but adds its errors to `problems` and omits the invalid fields.
+#[must_use]
+pub fn edited_noting(
+    stored: &HeartbeatSpec,
+    given: &v1::Heartbeat,
+    mask: &[String],
+    problems: &mut Problems,
+) -> HeartbeatDraft {
     let mut before = v1::Heartbeat {
         name: stored.name.to_string(),
         spec: Some(spec_to_wire(stored, &|_| None)),
@@ -80,7 +92,7 @@ pub fn edited(
     }
     let paths = mask::paths(mask, &given.name, given.spec.is_some());
     let writable = ("vigilmon.v1.Heartbeat", &["name", "spec"][..]);
-    let after = mask::merge(writable, &before, given, &paths, &mut problems);
+    let after = mask::merge(writable, &before, given, &paths, problems);
     let schedule = given.spec.as_ref().and_then(|spec| spec.schedule.as_ref());
     for path in &paths {
         let (field, lacks) = match *path {
@@ -98,7 +110,7 @@ pub fn edited(
         }
     }
     let name = text(&after.name).unwrap_or(before.name);
-    let mut draft = draft_noting(&name, &after.spec.unwrap_or_default(), &mut problems);
+    let mut draft = draft_noting(&name, &after.spec.unwrap_or_default(), problems);
     let names_times = |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
     if let Schedule::Every(every) = stored.schedule
         && draft.cron.is_some()
@@ -107,7 +119,7 @@ pub fn edited(
         // A time zone alone makes no cron schedule of a period: both in one draft are refused.
         (draft.every, draft.cron) = (Some(every), None);
     }
-    problems.or(draft)
+    draft
 }
 
 /// A heartbeat as it is answered: channels by name, without its ping URL.

@@ -60,9 +60,19 @@ pub(super) fn merge<M: Message + Default>(
             .any(|field| path.split('.').next() == Some(field));
         if !is_writable || !copy(path, &given, &mut merged) {
             let path = cut((*path).to_owned(), 60);
-            let message = format!("unknown field `{path}`");
-            let remedy = format!("use {}", fields.join(", "));
-            problems.add("update_mask", message, remedy);
+            let object = match message.trim_start_matches("vigilmon.v1.") {
+                "StatusPage" => "status page".to_owned(),
+                name => name.to_lowercase(),
+            };
+            let remedy = match fields {
+                ["name", "spec"] => "use `name`, `spec` or fields of `spec`".to_owned(),
+                _ => format!("use {}", fields.join(", ")),
+            };
+            problems.add(
+                "update_mask",
+                format!("unknown {object} field `{path}`"),
+                remedy,
+            );
         }
     }
     let merged = merged.transcode_to();

@@ -16,6 +16,7 @@ use vigilmon_common::time::Time;
 pub mod channel;
 pub mod heartbeat;
 pub mod incident;
+pub mod lists;
 mod mask;
 pub mod monitor;
 pub mod outcome;

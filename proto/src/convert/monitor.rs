@@ -78,9 +78,20 @@ pub fn edited(
     mask: &[String],
 ) -> Result<MonitorDraft, Problems> {
     let mut problems = Problems::none();
-    let (name, spec) = merged(open_to_wire(stored), given, mask, &mut problems);
-    let draft = draft_over(&name, &spec, Some(stored), &mut problems);
+    let draft = edited_noting(stored, given, mask, &mut problems);
     problems.or(draft)
+}
+
+/// Like [`edited`], but adds its errors to `problems` and omits the invalid fields.
+#[must_use]
+pub fn edited_noting(
+    stored: &MonitorSpec,
+    given: &v1::Monitor,
+    mask: &[String],
+    problems: &mut Problems,
+) -> MonitorDraft {
+    let (name, spec) = merged(open_to_wire(stored), given, mask, problems);
+    draft_over(&name, &spec, Some(stored), problems)
 }
 
 /// The specification that [`edited`] produces, with `…` for each secret that `given` does not supply.

@@ -5,6 +5,7 @@ use vigilmon_common::incident::Scope;
 use vigilmon_common::notify::explain::{By, Explanation, Heard, Passed};
 use vigilmon_common::notify::route::{RouteDraft, StepDraft};
 use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::steps::STEPS_MAX;
 use vigilmon_common::notify::unheard::Unheard;
 use vigilmon_common::problem::Problems;
 
@@ -158,9 +159,11 @@ pub(super) fn severities(wire: &[i32], problems: &mut Problems) -> Vec<String> {
 }
 
 fn steps(wire: Vec<v1::RouteStep>, problems: &mut Problems) -> Vec<StepDraft> {
+    // Validation rejects too many steps as a whole.
+    let is_too_long = wire.len() > STEPS_MAX;
     let mut step = |step: v1::RouteStep| {
         let after = step.after.as_ref().and_then(span);
-        if after.is_none() {
+        if after.is_none() && !is_too_long {
             problems.add(
                 "then",
                 "an escalation step has no delay",

@@ -27,7 +27,7 @@ impl AckLink {
     }
 }
 
-pub(crate) enum DeadLink {
+pub(crate) enum InvalidLink {
     /// The token is invalid, or its channel was deleted.
     Unknown,
     Resolved,
@@ -38,15 +38,15 @@ impl AckAccess {
         Self { engine, key }
     }
 
-    pub(crate) fn verify(&self, token: &str) -> Result<AckLink, DeadLink> {
+    pub(crate) fn verify(&self, token: &str) -> Result<AckLink, InvalidLink> {
         let ids = ack::verify(token, |text| self.key.derive(text));
-        let (incident, channel) = ids.ok_or(DeadLink::Unknown)?;
+        let (incident, channel) = ids.ok_or(InvalidLink::Unknown)?;
         let incident = self.engine.incident(incident).ok();
         let incident = incident.filter(|it| it.is_open());
-        let incident = incident.ok_or(DeadLink::Resolved)?;
+        let incident = incident.ok_or(InvalidLink::Resolved)?;
         let directory = self.engine.directory().read();
         let channel = directory.channels().get(&channel);
-        let name = format!("link in {}", channel.ok_or(DeadLink::Unknown)?.name);
+        let name = format!("link in {}", channel.ok_or(InvalidLink::Unknown)?.name);
         let actor = Actor { name };
         Ok(AckLink { incident, actor })
     }

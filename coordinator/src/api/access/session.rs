@@ -19,7 +19,7 @@ pub(crate) struct SessionAccess {
 }
 
 pub(crate) enum TokenRejected {
-    /// Also expired or revoked.
+    /// The token is unknown, expired or revoked.
     Unknown,
     IngestOnly,
 }

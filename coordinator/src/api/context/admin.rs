@@ -7,7 +7,7 @@ use vigilmon_common::time::Time;
 
 use super::{Admin, Operator};
 use crate::api::{Result, Surroundings};
-use crate::engine::{AgentView, NewApiToken};
+use crate::engine::{AgentView, CommandError, NewApiToken};
 use crate::store::{
     AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
 };
@@ -53,8 +53,7 @@ impl Operator {
         pub(in crate::api) fn stores() -> &Stores;
     }
 
-    /// Persists the state of all heartbeats, and returns the time up to which it covers pings.
-    pub(in crate::api) async fn checkpoint_heartbeats(&self) -> Result<Time> {
-        Ok(self.engine().checkpoint_heartbeats().await?)
+    delegate! {
+        pub(in crate::api) async fn checkpoint_heartbeats() -> Result<Time, CommandError>;
     }
 }

@@ -1,4 +1,5 @@
-//! The part of the directory that servers can read. It has no tokens and no ping key.
+//! The part of the directory that servers can read. It has no API tokens, agent tokens or ping key.
+//! Monitors and channels include their secrets, which callers must mask.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLockReadGuard};

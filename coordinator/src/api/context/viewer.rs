@@ -1,4 +1,4 @@
-//! What every role can read. History is queried by a resource that was obtained from the context.
+//! What every role can read. Methods that take an ID do not check which project it belongs to.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -65,45 +65,15 @@ impl Viewer {
         pub(crate) async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
         pub(crate) async fn heartbeat_views(of: Option<Vec<MonitorId>>)
             -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
-        pub(in crate::api) async fn incidents_behind(
+        pub(crate) async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;
+        pub(crate) async fn ping_body(heartbeat: MonitorId, number: u64) -> Result<Option<Bytes>, CommandError>;
+        pub(crate) async fn incidents_behind(
             monitor: Option<MonitorId>, place: Option<IncidentPlace>, only_open: bool, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
         pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
         pub(in crate::api) async fn watch(cursor: Option<PendingId>) -> Result<Watcher, WatchError>;
-    }
-
-    /// The project's incidents that are older than `place`, newest first.
-    pub(crate) async fn incident_history(
-        &self,
-        place: Option<IncidentPlace>,
-        only_open: bool,
-        limit: usize,
-    ) -> Result<Vec<Arc<Incident>>> {
-        Ok(self.incidents_behind(None, place, only_open, limit).await?)
-    }
-
-    /// A monitor's incidents, newest first.
-    pub(crate) async fn monitor_incidents(
-        &self,
-        monitor: &Monitor,
-        limit: usize,
-    ) -> Result<Vec<Arc<Incident>>> {
-        Ok(self
-            .incidents_behind(Some(monitor.id), None, false, limit)
-            .await?)
-    }
-
-    /// A heartbeat's incidents, newest first.
-    pub(crate) async fn heartbeat_incidents(
-        &self,
-        heartbeat: &Heartbeat,
-        limit: usize,
-    ) -> Result<Vec<Arc<Incident>>> {
-        Ok(self
-            .incidents_behind(Some(heartbeat.id), None, false, limit)
-            .await?)
     }
 
     /// A monitor's results that started in `from..to`, newest first.
@@ -131,19 +101,6 @@ impl Viewer {
     ) -> Result<Points> {
         let history = &self.engine().stores().history;
         Ok(history.response_times(monitor.id, span).await?)
-    }
-
-    /// A heartbeat's latest pings, newest first.
-    pub(crate) async fn pings(&self, heartbeat: &Heartbeat, limit: usize) -> Result<Vec<Ping>> {
-        Ok(self.engine().pings(heartbeat.id, limit).await?)
-    }
-
-    pub(crate) async fn ping_body(
-        &self,
-        heartbeat: &Heartbeat,
-        number: u64,
-    ) -> Result<Option<Bytes>> {
-        Ok(self.engine().ping_body(heartbeat.id, number).await?)
     }
 
     /// A channel's notifications that are still in the outbox.

@@ -26,6 +26,7 @@ use vigilmon_proto::v1::agent_service_server::AgentService;
 use vigilmon_runtime::clock::{Clock, SharedClock, SystemClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
+use crate::api::Gateway;
 use crate::channels::Checker;
 use crate::engine::{
     self, Actor, Arrival, Handle, NewApiToken, NoopNotifier, SESSION_QUEUE, ToAgent,
@@ -45,6 +46,7 @@ const SESSION: SessionId = SessionId::from_bytes([2; 16]);
 
 pub(super) struct Scene {
     pub(super) engine: Handle,
+    pub(super) gateway: Gateway,
     pub(super) token: String,
     pub(super) channel: Channel,
     tasks: Supervisor,
@@ -87,6 +89,7 @@ impl Scene {
             web_sessions: WebSessions::default(),
             demo: None,
         };
+        let gateway = Gateway::new(api.clone());
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let stop = tasks.stop_token();
@@ -98,6 +101,7 @@ impl Scene {
         let channel = endpoint.connect().await.expect("the server listens");
         Self {
             engine,
+            gateway,
             token,
             channel,
             tasks,

@@ -11,7 +11,7 @@ use vigilmon_common::public_url::BasePath;
 
 use super::format::When;
 use super::{PageError, Pages, failed, refused};
-use crate::api::access::ack::DeadLink;
+use crate::api::access::ack::InvalidLink;
 
 #[derive(Template)]
 #[template(path = "pages/ack.html")]
@@ -23,7 +23,7 @@ struct AckPage<'a> {
     is_taken: bool,
 }
 
-impl IntoResponse for DeadLink {
+impl IntoResponse for InvalidLink {
     fn into_response(self) -> Response {
         match self {
             Self::Unknown => refused(
@@ -54,7 +54,7 @@ pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>)
     (readable, acknowledge(&pages, &token).await).into_response()
 }
 
-async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, DeadLink> {
+async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, InvalidLink> {
     let link = pages.ack_links.verify(token)?;
     if is_taken(link.incident()) {
         return Ok(shown(pages, link.incident()));

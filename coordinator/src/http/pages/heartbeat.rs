@@ -154,7 +154,7 @@ impl Read {
         let view = views
             .remove(&id)
             .ok_or_else(|| api::not_found(Object::Heartbeat, &id.to_string()))?;
-        let pings = ctx.pings(heartbeat, PINGS_KEPT).await?;
+        let pings = ctx.pings(id, PINGS_KEPT).await?;
         let mut bodies = Vec::new();
         let mut asked = 0;
         for ping in pings.iter().take(listed) {
@@ -162,11 +162,13 @@ impl Read {
             let may = ping.body_kept > 0 && asked < BODIES_KEPT;
             asked += usize::from(may);
             bodies.push(match may {
-                true => ctx.ping_body(heartbeat, ping.n).await?,
+                true => ctx.ping_body(id, ping.n).await?,
                 false => None,
             });
         }
-        let incidents = ctx.heartbeat_incidents(heartbeat, INCIDENTS).await?;
+        let incidents = ctx
+            .incidents_behind(Some(id), None, false, INCIDENTS)
+            .await?;
         // This takes the directory's lock too.
         let uptime = uptime::figures(ctx.uptime_lately(&[id]).get(&id));
         let directory = ctx.resources();

@@ -15,7 +15,6 @@ use vigilmon_common::notify::matching::{self, Case, Silenced};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
-use vigilmon_proto::v1;
 
 use super::format::{When, lasting, vote};
 use super::incidents::{span, what};
@@ -329,38 +328,19 @@ pub(super) async fn act(
 ) -> PageResult {
     let note = given.note.trim().to_owned();
     let is_empty = note.is_empty();
-    let (project, r#ref) = (
-        String::new(),
-        api::incident::find(&ctx, &id).await?.id.to_string(),
-    );
+    let r#ref = api::incident::find(&ctx, &id).await?.id.to_string();
     let done = match action.as_str() {
         "acknowledge" => {
-            let request = v1::AcknowledgeIncidentRequest {
-                project,
-                r#ref,
-                note,
-            };
+            let request = request!(AcknowledgeIncidentRequest { r#ref, note });
             api::incident::acknowledge(&ctx, request).await
         }
         "comment" => {
-            let request = v1::CommentIncidentRequest {
-                project,
-                r#ref,
-                text: note,
-            };
+            let request = request!(CommentIncidentRequest { r#ref, text: note });
             api::incident::comment(&ctx, request).await
         }
         "resolve" => {
             let force = given.force == "yes";
-            api::incident::resolve(
-                &ctx,
-                v1::ResolveIncidentRequest {
-                    project,
-                    r#ref,
-                    force,
-                },
-            )
-            .await
+            api::incident::resolve(&ctx, request!(ResolveIncidentRequest { r#ref, force })).await
         }
         _ => return Ok(unknown("action")),
     };

@@ -96,7 +96,9 @@ pub(super) async fn page(
     let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
     let only_open = asked.only == "open";
     let place = IncidentPlace::read(&asked.behind);
-    let found = ctx.incident_history(place, only_open, PAGE + 1).await?;
+    let found = ctx
+        .incidents_behind(None, place, only_open, PAGE + 1)
+        .await?;
     let only = if only_open { "only=open&" } else { "" };
     let last = found.get(PAGE - 1).filter(|_| found.len() > PAGE);
     let after = last.map(|last| {

@@ -82,7 +82,7 @@ async fn next(mut page: Listening) -> Option<(Result<Event, Infallible>, Listeni
     if page.ended {
         return None;
     }
-    let stop = page.pages.gateway.stop().clone();
+    let stop = page.pages.gateway.stop();
     stop.run_until_cancelled_owned(async move {
         if std::mem::take(&mut page.told) {
             tokio::time::sleep(EVERY).await;

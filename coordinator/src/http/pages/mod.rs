@@ -28,7 +28,7 @@ use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
 
 use self::heartbeat::{actions, form, pings};
-use super::{Site, entity_tag};
+use super::entity_tag;
 use crate::api::access::ack::AckAccess;
 use crate::api::access::session::SessionAccess;
 use crate::api::{ApiError, Gateway, RequiredRole, Viewer};
@@ -92,12 +92,17 @@ pub(super) struct Pages {
 }
 
 /// All pages of the dashboard.
-pub(super) fn router(site: &Site, gateway: Gateway) -> Router {
+pub(super) fn router(
+    gateway: Gateway,
+    sessions: SessionAccess,
+    ack_links: AckAccess,
+    public_url: Arc<Url>,
+) -> Router {
     let pages = Pages {
-        base: BasePath::of(&site.public_url),
-        ack_links: site.ack_access(),
-        sessions: site.session_access(),
-        public_url: Arc::clone(&site.public_url),
+        base: BasePath::of(&public_url),
+        ack_links,
+        sessions,
+        public_url,
         gateway,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
         charts: response_times::Charts::default(),

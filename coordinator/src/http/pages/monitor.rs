@@ -122,7 +122,9 @@ async fn shown(
     let view = ctx.view(monitor.id).await?;
     let now = ctx.now();
     let results = results(ctx, monitor, now).await?;
-    let incidents = ctx.monitor_incidents(monitor, INCIDENTS).await?;
+    let incidents = ctx
+        .incidents_behind(Some(monitor.id), None, false, INCIDENTS)
+        .await?;
     let uptimes = ctx.uptime_lately(&[monitor.id]);
     let silences = Silences::active(ctx, Some(monitor.into()));
     let directory = ctx.resources();

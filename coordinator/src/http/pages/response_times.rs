@@ -109,7 +109,9 @@ impl Charts {
         }
         let span = SteppedSpan::last(length, now);
         let points = ctx.response_times(monitor, span).await?;
-        let incidents = ctx.monitor_incidents(monitor, INCIDENTS).await?;
+        let incidents = ctx
+            .incidents_behind(Some(monitor.id), None, false, INCIDENTS)
+            .await?;
         let with_results = points.keys().map(|(region, _)| region);
         let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
         let directory = ctx.resources();

@@ -11,7 +11,6 @@ use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{By, Explanation, Heard};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{Watched, unheard};
-use vigilmon_proto::v1;
 
 use super::fields::watched_names;
 use super::monitor::actions::Sure;
@@ -243,10 +242,7 @@ pub(super) async fn remove(
     if !given.is_given() {
         return Ok(unconfirmed("route"));
     }
-    let request = v1::DeleteRouteRequest {
-        r#ref: reference,
-        ..Default::default()
-    };
+    let request = request!(DeleteRouteRequest { r#ref: reference });
     api::route::delete(&ctx, request).await?;
     Ok(see_other(LIST))
 }

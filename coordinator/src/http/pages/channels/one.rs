@@ -6,7 +6,6 @@ use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_proto::v1;
 
 use super::{LIST, Row, path};
 use crate::api::{self, DeliveryPlace, DeliveryRecord, Editor, Viewer, Waiting};
@@ -120,21 +119,17 @@ pub(crate) async fn act(
     Form(given): Form<Sure>,
 ) -> PageResult {
     let id = api::channel::find(&ctx, &reference)?.id;
-    let (project, r#ref) = (String::new(), id.to_string());
+    let r#ref = id.to_string();
     Ok(match action.as_str() {
         "test" => {
             // The channel's page shows the result, or that the test is still pending.
-            let request = v1::TestChannelRequest { project, r#ref };
-            api::delivery::test_within(&ctx, request, FIRST_WITHIN).await?;
+            api::delivery::test_within(&ctx, request!(TestChannelRequest { r#ref }), FIRST_WITHIN)
+                .await?;
             see_other(&path(id))
         }
         "remove" if !given.is_given() => unconfirmed("channel"),
         "remove" => {
-            let request = v1::DeleteChannelRequest {
-                r#ref,
-                ..Default::default()
-            };
-            api::channel::delete(&ctx, request).await?;
+            api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
             see_other(LIST)
         }
         _ => unknown("action"),

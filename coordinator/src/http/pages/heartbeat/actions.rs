@@ -7,7 +7,6 @@ use axum::extract::Path;
 use serde::Deserialize;
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::PingToken;
-use vigilmon_proto::v1;
 
 use super::super::heartbeats::path;
 use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
@@ -29,13 +28,11 @@ pub(crate) async fn act(
     Form(given): Form<OperatorAction>,
 ) -> PageResult {
     let heartbeat = ctx.heartbeat(&reference)?;
-    let (project, r#ref) = (String::new(), heartbeat.id.to_string());
+    let r#ref = heartbeat.id.to_string();
     match action.as_str() {
-        "pause" => {
-            api::heartbeat::pause(&ctx, v1::PauseHeartbeatRequest { project, r#ref }).await?
-        }
+        "pause" => api::heartbeat::pause(&ctx, request!(PauseHeartbeatRequest { r#ref })).await?,
         "resume" => {
-            api::heartbeat::resume(&ctx, v1::ResumeHeartbeatRequest { project, r#ref }).await?
+            api::heartbeat::resume(&ctx, request!(ResumeHeartbeatRequest { r#ref })).await?
         }
         "rotate" => {
             let overlap = Some(given.overlap.trim()).filter(|text| !text.is_empty());
@@ -50,23 +47,12 @@ pub(crate) async fn act(
                 ));
             }
             let overlap = overlap.map(vigilmon_proto::convert::duration);
-            api::heartbeat::rotate_token(
-                &ctx,
-                v1::RotateTokenRequest {
-                    project,
-                    r#ref,
-                    overlap,
-                },
-            )
-            .await?
+            let request = request!(RotateTokenRequest { r#ref, overlap });
+            api::heartbeat::rotate_token(&ctx, request).await?
         }
         "remove" if given.sure != "yes" => return Ok(unconfirmed("heartbeat")),
         "remove" => {
-            let request = v1::DeleteHeartbeatRequest {
-                r#ref,
-                ..Default::default()
-            };
-            api::heartbeat::delete(&ctx, request).await?;
+            api::heartbeat::delete(&ctx, request!(DeleteHeartbeatRequest { r#ref })).await?;
             return Ok(see_other("/heartbeats"));
         }
         _ => return Ok(unknown("action")),

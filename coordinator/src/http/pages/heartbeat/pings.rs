@@ -192,7 +192,7 @@ pub(crate) async fn body(
 ) -> PageResult {
     let heartbeat = ctx.heartbeat(&reference)?;
     let found = match number.parse() {
-        Ok(number) => ctx.ping_body(&heartbeat, number).await?,
+        Ok(number) => ctx.ping_body(heartbeat.id, number).await?,
         Err(_) => None,
     };
     Ok(match found {

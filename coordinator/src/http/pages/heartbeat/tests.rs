@@ -120,7 +120,7 @@ fn html(may_act: bool, read: Read) -> String {
 }
 
 fn html_with(key: &SecretKey, heartbeat: &Heartbeat, may_act: bool, read: Read) -> String {
-    let url = api::ping::url_below("https://status.example.org", key, heartbeat);
+    let url = api::ping::url_with_base("https://status.example.org", key, heartbeat);
     let secret = may_act.then(|| url.map(|url| Secret::of(url, heartbeat)));
     let page = shown(frame(may_act), heartbeat, secret, read, NOW);
     page.render().unwrap()

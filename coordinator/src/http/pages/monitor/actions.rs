@@ -3,7 +3,6 @@
 use axum::Form;
 use axum::extract::Path;
 use serde::Deserialize;
-use vigilmon_proto::v1;
 
 use super::path;
 use crate::api::{self, Editor};
@@ -29,17 +28,13 @@ pub(crate) async fn act(
     Form(given): Form<Sure>,
 ) -> PageResult {
     let id = ctx.monitor(&reference)?.id;
-    let (project, r#ref) = (String::new(), id.to_string());
+    let r#ref = id.to_string();
     match action.as_str() {
-        "pause" => api::monitor::pause(&ctx, v1::PauseMonitorRequest { project, r#ref }).await?,
-        "resume" => api::monitor::resume(&ctx, v1::ResumeMonitorRequest { project, r#ref }).await?,
+        "pause" => api::monitor::pause(&ctx, request!(PauseMonitorRequest { r#ref })).await?,
+        "resume" => api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?,
         "remove" if !given.is_given() => return Ok(unconfirmed("monitor")),
         "remove" => {
-            let request = v1::DeleteMonitorRequest {
-                r#ref,
-                ..Default::default()
-            };
-            api::monitor::delete(&ctx, request).await?;
+            api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;
             return Ok(see_other("/"));
         }
         _ => return Ok(unknown("action")),

@@ -264,7 +264,7 @@ async fn take(
         problems.add(CONTAINS, "a keyword is required", remedy);
     }
     let name = match given.one("name").trim() {
-        "" if tries => api::monitor::UNSTORED,
+        "" if tries => api::monitor::INLINE_CHECK_NAME,
         name => name,
     };
     let source = source.as_ref().map(|source| &**source.monitor());
@@ -292,18 +292,11 @@ async fn submit(
     });
     let saved = match asking.edited_id() {
         Some(r#ref) => {
-            let request = v1::UpdateMonitorRequest {
-                r#ref,
-                monitor,
-                ..Default::default()
-            };
+            let request = request!(UpdateMonitorRequest { r#ref, monitor });
             Box::pin(api::monitor::update(asking.ctx, request)).await?
         }
         None => {
-            let request = v1::CreateMonitorRequest {
-                monitor,
-                ..Default::default()
-            };
+            let request = request!(CreateMonitorRequest { monitor });
             Box::pin(api::monitor::create_from(asking.ctx, request, source)).await?
         }
     };
@@ -317,10 +310,9 @@ fn try_it(
     spec: v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> api::Result<Response> {
-    let request = v1::CheckMonitorRequest {
-        target: Some(v1::check_monitor_request::Target::Spec(spec)),
-        ..Default::default()
-    };
+    let request = request!(CheckMonitorRequest {
+        target: Some(v1::check_monitor_request::Target::Spec(spec))
+    });
     let rows = api::monitor::check_from(asking.ctx, request, source)?;
     let page = FormPage {
         rows: Some(ROWS),

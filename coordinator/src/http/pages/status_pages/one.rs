@@ -206,11 +206,10 @@ pub(crate) async fn post(
                 text: written.text.clone(),
                 ..Default::default()
             };
-            let request = v1::CreatePostRequest {
+            let request = request!(CreatePostRequest {
                 r#ref: one.page.id.to_string(),
-                post: Some(post),
-                ..Default::default()
-            };
+                post: Some(post)
+            });
             api::status_page::create_post(&ctx, request).await
         }
         None => {
@@ -240,11 +239,10 @@ pub(crate) async fn take_back(
     Path((reference, number)): Path<(String, u64)>,
 ) -> PageResult {
     let posts = format!("{LIST}/{reference}#posts");
-    let request = v1::DeletePostRequest {
+    let request = request!(DeletePostRequest {
         r#ref: reference,
-        number,
-        ..Default::default()
-    };
+        number
+    });
     api::status_page::delete_post(&ctx, request).await?;
     Ok(see_other(&posts))
 }
@@ -258,10 +256,7 @@ pub(crate) async fn remove(
     if !given.is_given() {
         return Ok(unconfirmed("status page"));
     }
-    let request = v1::DeleteStatusPageRequest {
-        r#ref: reference,
-        ..Default::default()
-    };
+    let request = request!(DeleteStatusPageRequest { r#ref: reference });
     api::status_page::delete(&ctx, request).await?;
     Ok(see_other(LIST))
 }
