@@ -177,7 +177,7 @@ pub struct Flags {
         allow_hyphen_values = true
     )]
     pub flap_hold: Option<String>,
-    /// REST API requests allowed per token and minute; 0 disables the limit [default: 60]
+    /// REST API requests allowed per token per minute; 0 disables the limit [default: 60]
     #[arg(
         long,
         value_name = "N",
@@ -288,7 +288,7 @@ pub struct Options {
     pub alive: Option<Alive>,
     /// How long a flapping monitor must stay up before its incident ends.
     pub flap_hold: Duration,
-    /// REST API requests allowed per token and minute. `None` means no limit.
+    /// REST API requests allowed per token per minute. `None` means no limit.
     pub api_rate: Option<NonZeroU32>,
     /// How many shard owners.
     pub owners: usize,

@@ -27,7 +27,7 @@ pub use describe::describe;
 pub use encode::{Hook, Members};
 pub use schema::{Direction, Schemas};
 pub use tables::{Field, Message, Rpc};
-pub use wire::{Malformed, View};
+pub use wire::{Malformed, WireView};
 
 /// A JSON object.
 pub type Object = serde_json::Map<String, serde_json::Value>;

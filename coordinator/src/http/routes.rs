@@ -8,7 +8,7 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router, middleware};
 use futures_util::future::BoxFuture;
-use http::header::CACHE_CONTROL;
+use http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
 use http::{StatusCode, Uri};
 use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
@@ -87,7 +87,10 @@ async fn check_api_host(
     let message = "unknown hostname; use the coordinator's IP address, or set --public-url to the \
                    URL that clients use";
     let body = Json(serde_json::json!({ "message": message, "errors": {} }));
-    let headers = [(CACHE_CONTROL, "no-store")];
+    let headers = [
+        (CACHE_CONTROL, "no-store"),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
     Err((StatusCode::MISDIRECTED_REQUEST, headers, body))
 }
 

@@ -21,8 +21,10 @@ const LARGE: usize = 256 * 1024;
 const LARGE_BODIES_MAX: usize = 4;
 /// The deepest valid request has 9 levels.
 const DEPTH_MAX: usize = 32;
-/// Limits the memory of one parsed body. A configuration of the maximum size has fewer values.
-const VALUES_MAX: usize = 1_500_000;
+/// Limits the memory of a parsed body: it may have one value for this many bytes of its size limit.
+const BYTES_PER_VALUE: usize = 4;
+/// An object counts as this many values, because it allocates a B-tree node.
+const OBJECT_VALUES: usize = 10;
 
 pub(super) struct BodyReader {
     large: Semaphore,
@@ -66,9 +68,9 @@ impl BodyReader {
             bytes.extend_from_slice(&data);
         }
         if permit.is_none() {
-            return Ok((parse(&bytes)?, None));
+            return Ok((parse(&bytes, limit)?, None));
         }
-        let parsed = tokio::task::spawn_blocking(move || parse(&bytes)).await;
+        let parsed = tokio::task::spawn_blocking(move || parse(&bytes, limit)).await;
         let parsed = parsed.map_err(|error| ApiError::Unavailable(error.to_string()))?;
         Ok((parsed?, permit))
     }
@@ -87,12 +89,12 @@ fn incomplete(error: &axum::Error) -> Failure {
 }
 
 /// Parses JSON. A byte order mark is ignored, and an empty body means `{}`.
-fn parse(bytes: &[u8]) -> Result<Value, Failure> {
+fn parse(bytes: &[u8], limit: usize) -> Result<Value, Failure> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     if bytes.trim_ascii().is_empty() {
         return Ok(Value::Object(Map::new()));
     }
-    let values = Cell::new(0);
+    let values = Cell::new(limit / BYTES_PER_VALUE);
     let seed = Strict {
         depth: 0,
         values: &values,
@@ -100,12 +102,18 @@ fn parse(bytes: &[u8]) -> Result<Value, Failure> {
     let mut parser = serde_json::Deserializer::from_slice(bytes);
     let parsed = seed.deserialize(&mut parser);
     let parsed = parsed.and_then(|value| parser.end().map(|()| value));
-    parsed.map_err(|error| match values.get() > VALUES_MAX {
-        true => Failure::new(StatusCode::PAYLOAD_TOO_LARGE, error.to_string()),
-        false => Failure::new(
-            StatusCode::BAD_REQUEST,
-            format!("the request body is not valid JSON: {error}"),
-        ),
+    parsed.map_err(|error| {
+        if values.get() == 0 {
+            let message = "the request body has too many values; split it into several requests";
+            return Failure::new(StatusCode::PAYLOAD_TOO_LARGE, message);
+        }
+        let remedy = match bytes.trim_ascii_start() {
+            _ if bytes.contains(&0) || str::from_utf8(bytes).is_err() => "; encode it as UTF-8",
+            [b'{' | b'[', ..] => "",
+            _ => r#"; send an object such as {"name": "api"}, not form data or other text"#,
+        };
+        let message = format!("the request body is not valid JSON: {error}{remedy}");
+        Failure::new(StatusCode::BAD_REQUEST, message)
     })
 }
 
@@ -114,18 +122,25 @@ fn parse(bytes: &[u8]) -> Result<Value, Failure> {
 #[derive(Clone, Copy)]
 struct Strict<'a> {
     depth: usize,
+    /// The number of further values that the body may have, plus one.
     values: &'a Cell<usize>,
+}
+
+impl Strict<'_> {
+    fn count<E: de::Error>(self, values: usize) -> Result<(), E> {
+        self.values.set(self.values.get().saturating_sub(values));
+        match self.values.get() {
+            0 => Err(E::custom("too many values")),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl<'de> DeserializeSeed<'de> for Strict<'_> {
     type Value = Value;
 
     fn deserialize<D: de::Deserializer<'de>>(self, parser: D) -> Result<Value, D::Error> {
-        self.values.set(self.values.get() + 1);
-        if self.values.get() > VALUES_MAX {
-            let message = format_args!("the request body exceeds the limit of {VALUES_MAX} values");
-            return Err(de::Error::custom(message));
-        }
+        self.count(1)?;
         if self.depth > DEPTH_MAX {
             let message = format_args!("nested more than {DEPTH_MAX} levels deep");
             return Err(de::Error::custom(message));
@@ -175,6 +190,7 @@ impl<'de> Visitor<'de> for Strict<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
+        self.count(OBJECT_VALUES - 1)?;
         let mut object = Map::new();
         while let Some(key) = members.next_key::<String>()? {
             let value = members.next_value_seed(self)?;
@@ -214,8 +230,15 @@ mod tests {
 
     #[tokio::test]
     async fn a_body_with_too_many_values_is_too_large() {
-        let body = format!("[{}0]", "0,".repeat(VALUES_MAX));
-        assert_eq!(status(body.into(), 16 << 20).await, 413);
+        let monitor = r#"{"name":"m","spec":{"http":{"url":"http://a"}}}"#;
+        for (item, count, expected) in [
+            ("0", 300_000, 413),
+            ("{}", 30_000, 413),
+            (monitor, 8000, 200),
+        ] {
+            let body = format!("[{}]", vec![item; count].join(","));
+            assert_eq!(status(body.into(), 1 << 20).await, expected, "{item}");
+        }
     }
 
     #[tokio::test]

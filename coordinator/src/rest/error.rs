@@ -11,11 +11,11 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 
-use super::hints::in_rest_terms;
+use super::hints;
 use crate::api::ApiError;
 
 /// Limits on an error response, which repeats parts of the request.
-const PROBLEMS_MAX: usize = 1000;
+pub(super) const PROBLEMS_MAX: usize = 1000;
 const TEXT_CHARS_MAX: usize = 1000;
 /// The usual time for a failover or for a stream to be released.
 const RETRY_AFTER_SECONDS: u64 = 2;
@@ -76,7 +76,12 @@ impl Failure {
         }
         if problems.len() > 1 {
             let more = counted(problems.len() - 1, "more error");
-            message = format!("{message} (and {more})");
+            let cut = if problems.len() < PROBLEMS_MAX {
+                ""
+            } else {
+                "at least "
+            };
+            message = format!("{message} (and {cut}{more})");
         }
         Self {
             status: StatusCode::UNPROCESSABLE_ENTITY,
@@ -91,14 +96,18 @@ impl From<ApiError> for Failure {
         let new = |status, hint: &str| Self::new(status, with_hint(&error.to_string(), hint));
         match &error {
             ApiError::Invalid(problems) => Self::invalid(problems),
-            ApiError::Exists { .. } => Self::field("name", &error.to_string(), ""),
+            ApiError::Exists { .. } => new(StatusCode::UNPROCESSABLE_ENTITY, ""),
             ApiError::CursorOutOfRange { message, oldest } => {
-                Self::field("cursor", message, &format!("resume from cursor {oldest}"))
+                let remedy = format!("to replay all retained events, resume from cursor {oldest}");
+                Self::field("cursor", message, &remedy)
             }
             ApiError::NotFound { .. } | ApiError::Unimplemented(_) => {
                 new(StatusCode::NOT_FOUND, "")
             }
-            ApiError::Conflict { .. } => new(StatusCode::CONFLICT, ""),
+            ApiError::Conflict { .. } => Self::new(
+                StatusCode::CONFLICT,
+                format!("{error} with its current `etag`"),
+            ),
             ApiError::Rejected { hint, .. } => new(StatusCode::CONFLICT, hint),
             ApiError::Unauthenticated(_) => new(StatusCode::UNAUTHORIZED, "")
                 .header(WWW_AUTHENTICATE, "Bearer realm=\"vigilmon\"".to_owned()),
@@ -126,8 +135,8 @@ impl IntoResponse for Failure {
 
 fn with_hint(message: &str, hint: &str) -> String {
     match hint {
-        "" => in_rest_terms(message),
-        hint => in_rest_terms(&format!("{message}; {hint}")),
+        "" => hints::message(message),
+        hint => format!("{}; {}", hints::message(message), hints::remedy(hint)),
     }
 }
 

@@ -3,9 +3,19 @@
 
 use vigilmon_proto::keys::without_flags;
 
-/// Applied in order, so a phrase comes before any part of it.
+/// The fixed endings of messages. The rest of a message can contain the caller's values.
 #[rustfmt::skip]
-const REPLACEMENTS: &[(&str, &str)] = &[
+pub(super) const ENDINGS: &[(&str, &str)] = &[
+    ("cannot be combined with --for", "cannot be combined with `duration_seconds`"),
+    ("cannot be combined with --at or --every", "cannot be combined with `at` or `every`"),
+    ("use `vigilmon heartbeat`", "use `/api/v1/heartbeats`"),
+    ("use `vigilmon monitor`", "use `/api/v1/monitors`"),
+    ("use the `list` command to find the ID", "list the collection to find the ID"),
+];
+
+/// Phrases of remedies. The first match applies, so a phrase comes before its own beginning.
+#[rustfmt::skip]
+pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon agent token add --region R --join`", "`POST /api/v1/agent-tokens`"),
     ("`vigilmon agent token add --join`", "`POST /api/v1/agent-tokens`"),
     ("`vigilmon channel add`", "`POST /api/v1/channels`"),
@@ -13,22 +23,18 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("`vigilmon heartbeat add`", "`POST /api/v1/heartbeats`"),
     ("run `vigilmon heartbeat key --rotate`", "use `POST /api/v1/ping-key/rotate`"),
     ("run `vigilmon heartbeat rotate`", "use `POST /api/v1/heartbeats/{ref}/rotate`"),
-    ("`vigilmon heartbeat`", "`/api/v1/heartbeats`"),
     ("run `vigilmon incident show`", "use `GET /api/v1/incidents/{ref}`"),
-    ("`vigilmon monitor`", "`/api/v1/monitors`"),
     ("`vigilmon token add --role admin`", "`POST /api/v1/tokens`"),
     ("`vigilmon token list`", "`GET /api/v1/tokens`"),
     ("`incident ack`", "`POST /api/v1/incidents/{ref}/acknowledge`"),
     ("`region unassign`", "`POST /api/v1/config/reassign-region`"),
     ("`agent revoke`", "`DELETE /api/v1/agents/{ref}`"),
     ("`agent token revoke`", "`DELETE /api/v1/agent-tokens/{ref}`"),
-    ("`update_mask` includes", "the body changes"),
     ("specify `every` or `cron`", "specify `spec.every_seconds` or `spec.cron`"),
     ("specify `after`, such as 5m", "specify `after_seconds`"),
     ("a time in the past, or a duration", "a time in the past"),
     ("use the format 'Accept: text/html'", "use a name such as Accept"),
     ("use `Name: value`", "use a name such as Accept"),
-    ("use the `list` command", "list the collection"),
     ("--http URL or --tcp HOST:PORT", "`spec.http` or `spec.check.tcp`"),
     ("--every 25h", "`spec.every_seconds`"),
     ("--cron '0 2 * * *'", "`spec.cron.expression`"),
@@ -42,14 +48,58 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("--address HOST[:PORT]", "`addresses`"),
     ("--client-cert FILE", "`client_cert`"),
     ("--client-key FILE", "`client_key`"),
+    ("--client-cert ''", "`\"client_cert\": null`"),
+    ("--client-key ''", "`\"client_key\": null`"),
+    ("--telegram <TOKEN:CHAT>", "a bot token such as 123456:ABC-DEF"),
+    ("--pagerduty <KEY>", "the integration key"),
+    ("--topic, or `topic` in a configuration file", "`topic`"),
+    ("to read the template from a file, use @FILE", "send the text of the template, not a file name"),
+    ("enter the value again", "if you change a URL, send its secrets again"),
 ];
 
-pub(super) fn in_rest_terms(text: &str) -> String {
-    let mut text = text.to_owned();
-    for (cli, rest) in REPLACEMENTS {
-        if text.contains(cli) {
-            text = text.replace(cli, rest);
-        }
+pub(super) fn message(text: &str) -> String {
+    let replace = |(cli, rest): &(&str, &str)| Some(format!("{}{rest}", text.strip_suffix(cli)?));
+    ENDINGS
+        .iter()
+        .find_map(replace)
+        .unwrap_or_else(|| text.to_owned())
+}
+
+/// Replaces only whole words, and skips code spans, which can contain the caller's values.
+pub(super) fn remedy(text: &str) -> String {
+    if let Some((kind, _)) = text
+        .strip_prefix("use `--")
+        .and_then(|it| it.split_once(" URL`"))
+    {
+        return format!("use the key `{kind}` instead");
     }
-    without_flags(&text)
+    if text.ends_with(" clears a stored value)") {
+        return "set `over_tls`, or set this key to null".to_owned();
+    }
+    let is_word = |c: char| !c.is_whitespace() && !"`(),;".contains(c);
+    let (mut out, mut text) = (String::new(), text);
+    while let Some(first) = text.chars().next() {
+        let starts_with = |(cli, rest): &(&str, &'static str)| {
+            let after = text.strip_prefix(cli).filter(|it| !it.starts_with(is_word));
+            after.map(|after| (*rest, after))
+        };
+        if let Some((rest, after)) = PHRASES.iter().find_map(starts_with) {
+            out.push_str(rest);
+            text = after;
+            continue;
+        }
+        let end = match first {
+            '`' => text[1..].find('`').map(|end| end + 2),
+            _ => text
+                .find(|c| !is_word(c))
+                .map(|end| end.max(first.len_utf8())),
+        };
+        let (word, after) = text.split_at(end.unwrap_or(text.len()));
+        match word.starts_with("--") {
+            true => out.push_str(&without_flags(word)),
+            false => out.push_str(word),
+        }
+        text = after;
+    }
+    out
 }

@@ -5,10 +5,10 @@
 
 use serde_json::Value;
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::json::{Message, View};
+use vigilmon_proto::json::{Message, WireView};
 
 use super::operation::Operation;
-use super::request::{Encoded, Input};
+use super::request::{EncodedRequest, Input};
 use crate::api::Viewer;
 
 mod input;
@@ -48,10 +48,15 @@ impl Hosted {
     }
 
     /// Adds the request fields that only compatibility keys can set, and the problems with those keys.
-    pub(super) fn complete(&self, operation: &Operation, mut encoded: Encoded) -> Encoded {
+    pub(super) fn complete(
+        &self,
+        operation: &Operation,
+        mut encoded: EncodedRequest,
+    ) -> EncodedRequest {
         let message = operation.rpc.input;
         let paging = self.paging.iter();
-        let paging = paging.flat_map(|paging| paging.fields(message, View::new(&encoded.request)));
+        let paging =
+            paging.flat_map(|paging| paging.fields(message, WireView::new(&encoded.request)));
         let mut added = Vec::new();
         for (name, value) in paging.chain([("paused", Value::from(self.keys.paused))]) {
             if let Some(field) = message.field(name).filter(|_| !value.is_null()) {
@@ -72,6 +77,6 @@ impl Hosted {
     }
 }
 
-fn message(name: &str) -> Message {
+pub(super) fn message(name: &str) -> Message {
     Message::find(name).expect("the API defines this message")
 }

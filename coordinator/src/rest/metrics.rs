@@ -10,7 +10,7 @@ use prost::Message as _;
 use vigilmon_proto::v1;
 
 use super::error::Failure;
-use super::request::Encoded;
+use super::request::EncodedRequest;
 use crate::api::{self, ApiError, Viewer};
 use crate::metrics::{metrics_page, render};
 
@@ -24,7 +24,7 @@ const MONITORS_MAX: i32 = 10_000;
 /// `query` is a `ListMonitorsRequest` with the project and the labels to filter by.
 pub(super) async fn respond(
     viewer: Viewer,
-    query: Encoded,
+    query: EncodedRequest,
     headers: &HeaderMap,
 ) -> Result<Response, Failure> {
     query.problems.or(()).map_err(ApiError::from)?;

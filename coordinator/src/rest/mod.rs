@@ -12,13 +12,13 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
+use http::header::{CACHE_CONTROL, IF_MATCH, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, StatusCode};
 use prometheus_client::metrics::counter::Counter;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::rate_limit::RateLimiter;
-use vigilmon_proto::json::View;
+use vigilmon_proto::json::WireView;
 
 use crate::api::{ApiError, Gateway, Reply, Viewer};
 
@@ -42,14 +42,14 @@ use body::BodyReader;
 use error::Failure;
 use hosted::Hosted;
 use operation::Operation;
-use request::{Encoded, Input};
+use request::{EncodedRequest, Input};
 use routes::{Output, PREFIX, Verb};
 
 /// The time allowed until a response starts. It is longer than the slowest call, a channel test, and
 /// shorter than the time after which the server closes a silent connection.
 const CALL_TIMEOUT: Duration = Duration::from_secs(55);
 
-/// The routes of the REST API. `rate` is the number of requests per token and minute.
+/// The routes of the REST API. `rate` is the number of requests per token per minute.
 pub(crate) fn router(gateway: Gateway, rate: Option<NonZeroU32>, rate_limited: Counter) -> Router {
     let documentation = openapi::router(gateway.public_url());
     let server = Server {
@@ -59,9 +59,7 @@ pub(crate) fn router(gateway: Gateway, rate: Option<NonZeroU32>, rate_limited: C
         bodies: BodyReader::new(),
     };
     Router::new()
-        .route(PREFIX, any(serve))
-        .route(&format!("{PREFIX}/"), any(serve))
-        .route(&format!("{PREFIX}/{{*path}}"), any(serve))
+        .route("/api/{*path}", any(serve))
         .with_state(Arc::new(server))
         .merge(documentation)
 }
@@ -114,6 +112,10 @@ impl Server {
         }
         let mut _permit = None;
         if operation.route.verb != Verb::Get {
+            if head.headers.get(IF_MATCH).is_some_and(|value| value != "*") {
+                let remedy = "send `etag` in the body, or as `?etag=…` with DELETE";
+                return Err(Failure::field("If-Match", "is not supported", remedy));
+            }
             let limit = operation.method.request_max();
             (input.body, _permit) = self.bodies.read(body, limit).await?;
         }
@@ -124,9 +126,12 @@ impl Server {
                 Err(ApiError::from(hosted.rename(&problems)).into())
             }
             Err(error @ ApiError::Exists { .. }) => {
-                let message = error.to_string();
-                let key = keys::of_name(operation);
-                Err(Failure::field(key, &message, "choose another name"))
+                let key = keys::json_key(operation.body_message(), "name");
+                Err(Failure::field(
+                    &key,
+                    &error.to_string(),
+                    "use another value",
+                ))
             }
             Err(error) => Err(error.into()),
         }
@@ -142,8 +147,8 @@ impl Server {
             self.rate_limited.inc();
             let (limit, seconds) = (exceeded.limit, exceeded.retry_after_seconds);
             let message = format!(
-                "this token has reached its rate limit of {limit} per minute; retry in {seconds}s, \
-                 or start the coordinator with a higher --api-rate"
+                "this token has reached its rate limit of {limit} requests per minute; retry in \
+                 {seconds}s, or start the coordinator with a higher --api-rate"
             );
             Failure::new(StatusCode::TOO_MANY_REQUESTS, message).retry_after(seconds)
         })
@@ -157,7 +162,7 @@ async fn call(
     input: Input,
     hosted: &Hosted,
 ) -> Result<Reply, ApiError> {
-    let Encoded {
+    let EncodedRequest {
         request,
         mut problems,
         is_empty_patch,
@@ -177,7 +182,7 @@ async fn call(
     } else {
         Problems::none()
     };
-    keys::merge(operation, &mut problems, &reported);
+    keys::merge(operation, &input.body, &mut problems, &reported);
     Err(problems.into())
 }
 
@@ -190,11 +195,11 @@ async fn unchanged(update: &Operation, viewer: Viewer, input: Input) -> Result<R
     if let Reply::Message(resource) = &reply
         && let Some(given) = input.body["etag"].as_str().filter(|etag| !etag.is_empty())
         && let Some(etag) = get.rpc.output.field("etag")
-        && View::new(resource).str(etag.number) != given
+        && WireView::new(resource).str(etag.number) != given
     {
         return Err(ApiError::Rejected {
-            message: "the resource was modified concurrently".to_owned(),
-            hint: "reload it and try again".to_owned(),
+            message: format!("`{}` was modified concurrently", input.path.concat()),
+            hint: "reload it and try again with its current `etag`".to_owned(),
         });
     }
     Ok(reply)

@@ -33,8 +33,6 @@ pub(super) enum Body {
     None,
     /// The resource in this field of the request.
     Resource(&'static Field, Message),
-    /// A resource whose writable fields the request repeats under the same names, as for regions.
-    Inlined(Message),
     /// These fields of the request. The list is empty for an action without arguments.
     Fields(Vec<&'static Field>),
 }
@@ -56,7 +54,7 @@ impl Operation {
     /// The message whose keys the body has.
     pub(super) fn body_message(&self) -> Message {
         match self.body {
-            Body::Resource(_, message) | Body::Inlined(message) => message,
+            Body::Resource(_, message) => message,
             Body::None | Body::Fields(_) => self.rpc.input,
         }
     }
@@ -84,7 +82,6 @@ impl Operation {
         let is_resource = |field: &&Field| {
             noun.is_some_and(|noun| field.name.replace('_', "").eq_ignore_ascii_case(noun))
         };
-        let is_inlined = |field: &Field| noun.is_some() && rpc.output.field(field.name).is_some();
         let body = if matches!(route.verb, Verb::Get | Verb::Delete) {
             Body::None
         } else if let Some(index) = query.iter().position(is_resource) {
@@ -92,11 +89,7 @@ impl Operation {
             Body::Resource(field, field.message()?)
         } else {
             let fields = query.extract_if(.., |field| field.name != "project");
-            let fields = fields.collect();
-            match rpc.input.fields().iter().all(is_inlined) {
-                true => Body::Inlined(rpc.output),
-                false => Body::Fields(fields),
-            }
+            Body::Fields(fields.collect())
         };
 
         Some(Self {

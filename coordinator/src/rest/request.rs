@@ -8,11 +8,13 @@ use prost::Message as _;
 use serde_json::{Map, Value};
 use url::form_urlencoded;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::mask_tokens;
-use vigilmon_proto::json::{Field, Message};
+use vigilmon_proto::json::Field;
 
+use super::hosted::Paging;
 use super::operation::{Body, Operation, UPDATE_MASK};
 use super::routes::{Output, Verb};
+
+const MISPLACED: &str = "is not accepted in the body of this request";
 
 /// What a client sent.
 pub(super) struct Input {
@@ -23,7 +25,7 @@ pub(super) struct Input {
 }
 
 /// The fields of a request that could be converted, and the problems with the others.
-pub(super) struct Encoded {
+pub(super) struct EncodedRequest {
     pub(super) request: Bytes,
     pub(super) problems: Problems,
     /// The request is a PATCH without a key that can be changed.
@@ -51,19 +53,22 @@ impl Input {
         }
     }
 
-    pub(super) fn encode(&self, operation: &Operation) -> Encoded {
+    pub(super) fn encode(&self, operation: &Operation) -> EncodedRequest {
         let (mut out, mut problems) = (Vec::new(), Problems::none());
         let mut is_empty_patch = false;
         match &operation.body {
             Body::None if operation.route.verb == Verb::Get => {}
             Body::None => self.encode_fields(operation, &[], &mut out, &mut problems),
             Body::Fields(fields) => self.encode_fields(operation, fields, &mut out, &mut problems),
-            Body::Inlined(resource) => {
-                self.encode_inlined(operation, *resource, &mut out, &mut problems);
-            }
             Body::Resource(field, resource) => {
                 field.wrap(&resource.read(&self.body, &mut problems), &mut out);
                 if let Some(mask) = operation.rpc.input.field(UPDATE_MASK) {
+                    if resource.field("spec").is_some()
+                        && self.body.get("spec") == Some(&Value::Null)
+                    {
+                        let remedy = "omit it, or set the keys that you want to reset to null";
+                        problems.add("spec", "cannot be null", remedy);
+                    }
                     let paths = resource.mask(&self.body);
                     is_empty_patch = paths.is_empty();
                     mask.wrap(&prost_types::FieldMask { paths }.encode_to_vec(), &mut out);
@@ -73,20 +78,25 @@ impl Input {
         for ((_, field), value) in operation.path.iter().zip(&self.path) {
             field.read_parameter(value, &mut out, &mut problems);
         }
-        self.encode_query(&operation.query, &mut out, &mut problems);
-        Encoded {
+        self.encode_query(operation, &mut out, &mut problems);
+        EncodedRequest {
             request: out.into(),
             problems,
             is_empty_patch,
         }
     }
 
-    fn encode_query(&self, fields: &[&Field], out: &mut Vec<u8>, problems: &mut Problems) {
-        let mut seen = HashMap::new();
+    fn encode_query(&self, operation: &Operation, out: &mut Vec<u8>, problems: &mut Problems) {
+        let (fields, mut seen) = (&operation.query, HashMap::new());
         for (key, value) in &self.query {
             let Some(field) = fields.iter().find(|field| field.json_name == key) else {
-                let remedy = expected(fields, "this path has no query parameters");
-                problems.add(shortened(key), "unknown query parameter", remedy);
+                let page = Paging::default_size(operation.route.operation_id).map(|_| "page");
+                let names: Vec<_> = fields.iter().map(|it| it.json_name).chain(page).collect();
+                let remedy = match names.is_empty() {
+                    true => "this path has no query parameters".to_owned(),
+                    false => format!("valid parameters are {}", names.join(", ")),
+                };
+                problems.add(key, "unknown query parameter", remedy);
                 continue;
             };
             // A second value for the same field, or for the same key of a map, would replace the first.
@@ -109,63 +119,33 @@ impl Input {
         problems: &mut Problems,
     ) {
         let request = operation.rpc.input;
-        let is_misplaced = |key: &&String| {
-            let field = request.field(key).filter(|field| field.name != "project");
-            field.is_some_and(|field| fields.iter().all(|it| it.number != field.number))
+        let Some(object) = self.body.as_object() else {
+            return out.extend(request.read(&self.body, problems));
         };
-        let keys = self.body.as_object().into_iter().flat_map(Map::keys);
-        for key in keys.filter(is_misplaced) {
-            let remedy = match operation.query.iter().any(|field| field.json_name == key) {
-                true => "pass it as a query parameter".to_owned(),
-                false => expected(fields, "remove it"),
+        for field in request.fields() {
+            let key = field.json_name;
+            let is_field = |it: &Field| it.number == field.number;
+            let mut path = operation.path.iter().zip(&self.path);
+            let in_path = path.find(|((_, it), _)| is_field(it)).map(|it| it.1);
+            let in_query = self.query.iter().find(|it| it.0 == key).map(|it| &it.1);
+            let in_body = fields.iter().any(|it| is_field(it));
+            let (message, remedy) = match (object.get(key), in_path.or(in_query)) {
+                // Such a request has no field mask.
+                (None, _) if in_body && operation.route.verb == Verb::Patch => {
+                    ("is required", "use null to restore the default")
+                }
+                (None, _) => continue,
+                _ if in_body => continue,
+                (Some(given), Some(in_url)) if given == in_url => continue,
+                (_, Some(_)) => ("differs from the value in the URL", "remove it"),
+                _ if key == "project" => continue,
+                _ if operation.query.iter().any(|it| is_field(it)) => {
+                    (MISPLACED, "pass it as a query parameter")
+                }
+                _ => (MISPLACED, "remove it"),
             };
-            problems.add(key, "is not accepted in the body of this request", remedy);
+            problems.add(key, message, remedy);
         }
         out.extend(request.read(&self.body, problems));
     }
-
-    /// Encodes a resource whose fields the request message repeats. There is no field mask, so a PATCH
-    /// must contain every field that can be changed.
-    fn encode_inlined(
-        &self,
-        operation: &Operation,
-        resource: Message,
-        out: &mut Vec<u8>,
-        problems: &mut Problems,
-    ) {
-        resource.read(&self.body, problems);
-        let Some(object) = self.body.as_object() else {
-            return;
-        };
-        for field in operation.rpc.input.fields() {
-            let key = field.json_name;
-            let mut parameters = operation.path.iter().zip(&self.path);
-            let in_path = parameters.find(|((_, bound), _)| bound.number == field.number);
-            match (object.get(key), in_path) {
-                (Some(Value::String(given)), Some((_, current))) if given != current => {
-                    problems.add(key, "cannot be changed", "remove it");
-                }
-                (None, None) if operation.route.verb == Verb::Patch => {
-                    problems.add(key, "is required", "use null to restore the default");
-                }
-                // Reading the resource has reported the problems.
-                (Some(value), None) if !value.is_null() => {
-                    field.read(value, key, out, &mut Problems::none());
-                }
-                _ => {}
-            }
-        }
-    }
-}
-
-fn expected(fields: &[&Field], otherwise: &str) -> String {
-    let names: Vec<_> = fields.iter().map(|field| field.json_name).collect();
-    match names.is_empty() {
-        true => otherwise.to_owned(),
-        false => format!("use {}", names.join(", ")),
-    }
-}
-
-fn shortened(key: &str) -> String {
-    format!("{:.100}", mask_tokens(key))
 }

@@ -1,8 +1,5 @@
 //! Finds the operation for the method and path of a request.
 
-use std::collections::HashMap;
-use std::sync::LazyLock;
-
 use http::header::ALLOW;
 use http::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
@@ -10,15 +7,6 @@ use percent_encoding::percent_decode_str;
 use super::error::Failure;
 use super::operation::{Operation, parameter_name};
 use super::routes::PREFIX;
-
-static BY_COLLECTION: LazyLock<HashMap<&str, Vec<&Operation>>> = LazyLock::new(|| {
-    let mut index = HashMap::<_, Vec<_>>::new();
-    for operation in Operation::all() {
-        let key = collection(operation.route.path);
-        index.entry(key).or_default().push(operation);
-    }
-    index
-});
 
 /// The operation, and the decoded values of its path parameters. A trailing slash is ignored, and
 /// HEAD is treated as GET.
@@ -33,7 +21,7 @@ pub(super) fn find(
         _ => method.as_str(),
     };
     let mut allowed = Vec::new();
-    for &operation in BY_COLLECTION.get(collection(path)).into_iter().flatten() {
+    for operation in Operation::all() {
         if !matches(operation.route.path, path) {
             continue;
         }
@@ -43,19 +31,13 @@ pub(super) fn find(
         allowed.push(operation.route.verb.as_str());
     }
     if allowed.is_empty() {
-        let message = "unknown API path; /api/openapi.json lists all paths";
+        let message = "unknown API path; all paths start with /api/v1, and /api/docs lists them";
         return Err(Failure::new(StatusCode::NOT_FOUND, message));
     }
-    let message = format!(
-        "this path does not support {verb:.20}; use {}",
-        allowed.join(" or ")
-    );
+    let allowed = allowed.join(", ");
+    let message = format!("this path does not support {verb:.20}; it supports {allowed}");
     let failure = Failure::new(StatusCode::METHOD_NOT_ALLOWED, message);
-    Err(failure.header(ALLOW, allowed.join(", ")))
-}
-
-fn collection(path: &str) -> &str {
-    path.split('/').nth(1).unwrap_or_default()
+    Err(failure.header(ALLOW, allowed))
 }
 
 fn matches(pattern: &str, path: &str) -> bool {

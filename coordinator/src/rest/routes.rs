@@ -63,7 +63,7 @@ pub(super) struct Route {
 }
 
 impl Route {
-    const fn ref_is(mut self, field: &'static str) -> Self {
+    const fn ref_field(mut self, field: &'static str) -> Self {
         self.ref_field = field;
         self
     }
@@ -110,10 +110,10 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/monitors/{ref}/resume", "MonitorService/Resume", "resumeMonitor"),
     route(Post,   "/monitors/{ref}/check", "MonitorService/Check", "checkMonitor").without(&["spec"]).output(Collected),
     route(Get,    "/monitors/{ref}/state", "MonitorService/GetState", "getMonitorState"),
-    route(Get,    "/monitors/{ref}/results", "ResultService/ListResults", "listResults").ref_is("monitor"),
-    route(Get,    "/monitors/{ref}/response-times", "ResultService/GetResponseTimes", "getResponseTimes").ref_is("monitor"),
-    route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_is("monitor").without(&["skip"]),
-    route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_is("monitor"),
+    route(Get,    "/monitors/{ref}/results", "ResultService/ListResults", "listResults").ref_field("monitor"),
+    route(Get,    "/monitors/{ref}/response-times", "ResultService/GetResponseTimes", "getResponseTimes").ref_field("monitor"),
+    route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_field("monitor").without(&["skip"]),
+    route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_field("monitor"),
     route(Post,   "/checks", "MonitorService/Check", "runCheck").without(&["ref"]).output(Collected),
     route(Get,    "/uptime", "ResultService/GetUptime", "getUptime").output(List),
 
@@ -125,15 +125,15 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/heartbeats/{ref}/pause", "HeartbeatService/Pause", "pauseHeartbeat"),
     route(Post,   "/heartbeats/{ref}/resume", "HeartbeatService/Resume", "resumeHeartbeat"),
     route(Post,   "/heartbeats/{ref}/rotate", "HeartbeatService/RotateToken", "rotatePingUrl"),
-    route(Get,    "/heartbeats/{ref}/incidents", "IncidentService/ListIncidents", "listHeartbeatIncidents").ref_is("monitor"),
-    route(Get,    "/heartbeats/{ref}/routing", "RouteService/Explain", "explainHeartbeatRouting").ref_is("monitor"),
+    route(Get,    "/heartbeats/{ref}/incidents", "IncidentService/ListIncidents", "listHeartbeatIncidents").ref_field("monitor").without(&["skip"]),
+    route(Get,    "/heartbeats/{ref}/routing", "RouteService/Explain", "explainHeartbeatRouting").ref_field("monitor"),
     route(Get,    "/heartbeats/{ref}/ping-url", "HeartbeatService/GetPingUrl", "getPingUrl"),
     route(Get,    "/heartbeats/{ref}/pings", "HeartbeatService/ListPings", "listPings"),
     route(Get,    "/heartbeats/{ref}/pings/{number}/body", "HeartbeatService/GetPingBody", "getPingBody"),
     route(Get,    "/ping-key", "HeartbeatService/GetPingKey", "getPingKey"),
     route(Post,   "/ping-key/rotate", "HeartbeatService/RotatePingKey", "rotatePingKey"),
 
-    route(Get,    "/incidents", "IncidentService/ListIncidents", "listIncidents"),
+    route(Get,    "/incidents", "IncidentService/ListIncidents", "listIncidents").without(&["skip"]),
     route(Get,    "/incidents/{ref}", "IncidentService/GetIncident", "getIncident"),
     route(Post,   "/incidents/{ref}/acknowledge", "IncidentService/Acknowledge", "acknowledgeIncident"),
     route(Post,   "/incidents/{ref}/resolve", "IncidentService/Resolve", "resolveIncident"),
@@ -169,8 +169,8 @@ pub(super) static ROUTES: &[Route] = {
 
     route(Get,    "/regions", "FleetService/ListRegions", "listRegions"),
     route(Post,   "/regions", "FleetService/CreateRegion", "createRegion"),
-    route(Patch,  "/regions/{ref}", "FleetService/UpdateRegion", "updateRegion").ref_is("id"),
-    route(Delete, "/regions/{ref}", "FleetService/DeleteRegion", "deleteRegion").ref_is("id"),
+    route(Patch,  "/regions/{ref}", "FleetService/UpdateRegion", "updateRegion").ref_field("id"),
+    route(Delete, "/regions/{ref}", "FleetService/DeleteRegion", "deleteRegion").ref_field("id"),
 
     route(Get,    "/agents", "FleetService/ListAgents", "listAgents"),
     route(Get,    "/agents/{ref}", "FleetService/GetAgent", "getAgent"),

@@ -1,11 +1,12 @@
-//! The route table against the descriptors and the key tables.
+//! The route table against the descriptors and the key tables, and the hints against their sources.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 
 use vigilmon_proto::json::{Message, Rpc};
 use vigilmon_proto::keys::{self, Table, ValueType};
 
-use super::hints::in_rest_terms;
 use super::keys::proto_path;
 use super::operation::{Body, UPDATE_MASK};
 use super::routes::{Output, ROUTES};
@@ -15,7 +16,6 @@ use super::*;
 fn every_public_rpc_has_a_route() {
     let names = Rpc::all().iter().map(|rpc| rpc.name);
     let missing: Vec<_> = names
-        .filter(|name| !name.starts_with("AgentService/"))
         .filter(|name| ROUTES.iter().all(|route| route.rpc != *name))
         .collect();
     assert!(missing.is_empty(), "add to rest/routes.rs: {missing:?}");
@@ -95,15 +95,85 @@ fn every_configuration_key_maps_to_a_field() {
 }
 
 #[test]
-fn hints_name_rest_paths_and_keys_but_keep_server_flags() {
-    for (cli, rest) in [
-        (
-            "acknowledge it (`incident ack`), or add --force",
-            "acknowledge it (`POST /api/v1/incidents/{ref}/acknowledge`), or add `\"force\": true`",
-        ),
-        ("add --over-tls", "add over_tls"),
-        ("use --allow-net 10.0.0.0/8", "use --allow-net 10.0.0.0/8"),
+fn hints_replace_flags_but_not_the_values_of_the_caller() {
+    assert_eq!(
+        hints::remedy("add --over-tls (--at)"),
+        "add over_tls (`at`)"
+    );
+    for text in [
+        "use a--timeout:80, x--for or --format",
+        "did you mean `a --force`?",
+        "`é",
     ] {
-        assert_eq!(in_rest_terms(cli), rest);
+        assert_eq!(hints::remedy(text), text);
     }
+    let exists = "monitor `a` --force `b` already exists";
+    assert_eq!(hints::message(exists), exists);
+}
+
+/// Appends the code of the modules at `path`, without comments, tests and line continuations.
+fn read_sources(path: &Path, code: &mut String) {
+    // These produce reports and descriptions, not errors.
+    let skipped = [
+        "tests", "diagnose", "export", "fleet.rs", "explain", "pasted", "snippets",
+    ];
+    let name = path.file_name().unwrap().to_str().unwrap();
+    if skipped.iter().any(|it| name.starts_with(it)) {
+        return;
+    }
+    if path.is_dir() {
+        for entry in fs::read_dir(path).unwrap() {
+            read_sources(&entry.unwrap().path(), code);
+        }
+        return;
+    }
+    let text = fs::read_to_string(path).unwrap();
+    let lines = text
+        .split("#[cfg(test)]\nmod tests {")
+        .next()
+        .unwrap()
+        .lines();
+    for line in lines.map(str::trim).filter(|line| !line.starts_with("//")) {
+        code.push_str(line.strip_suffix('\\').unwrap_or(&format!("{line}\n")));
+    }
+}
+
+#[test]
+fn hints_match_their_sources_and_leave_no_cli_syntax() {
+    let read = |paths: &str| {
+        let (root, mut code) = (
+            Path::new(env!("CARGO_MANIFEST_DIR")).join(".."),
+            String::new(),
+        );
+        paths
+            .split(' ')
+            .for_each(|it| read_sources(&root.join(it), &mut code));
+        code
+    };
+    let all = read("common/src proto/src/convert coordinator/src/api coordinator/src/engine");
+    for (cli, _) in hints::ENDINGS.iter().chain(hints::PHRASES) {
+        assert!(all.contains(cli), "no error contains {cli:?}");
+    }
+    let errors = read(
+        "common/src/monitor common/src/heartbeat common/src/silence common/src/status_page \
+         common/src/notify/route.rs common/src/notify/template.rs proto/src/convert \
+         coordinator/src/api coordinator/src/engine coordinator/src/channels",
+    );
+    let exempt = [
+        "`vigilmon up ",
+        "--public-url",
+        "-----",
+        "a comment contains `--`",
+    ];
+    let leaks: Vec<_> = errors
+        .split(['"', '\n'])
+        .filter(|text| !exempt.iter().any(|it| text.contains(it)))
+        .map(|text| hints::remedy(&hints::message(text)))
+        .filter(|text| {
+            [" --", "`--", "(--", "`vigilmon ", "@FILE"]
+                .iter()
+                .any(|it| text.contains(it))
+        })
+        .collect();
+    assert!(leaks.is_empty(), "add to rest/hints.rs: {leaks:#?}");
 }

@@ -8,6 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
 use serde_json::Value;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::scalar;
 
 use super::Object;
@@ -32,11 +33,18 @@ impl Message {
 
     /// Reports a top-level key that this message does not have. The suggested keys include `aliases`.
     pub fn unknown_key(self, key: &str, aliases: &[&str], problems: &mut Problems) {
-        unknown_key(self, key, aliases, Path::Root, problems);
+        unknown_key(
+            self,
+            key,
+            aliases,
+            Path::Object(&Path::Root, self),
+            problems,
+        );
     }
 
     /// The update mask for a PATCH body: the protobuf paths of the keys that are present, even if
-    /// they are null. Output-only keys and `etag` are left out.
+    /// they are null. Output-only keys and `etag` are left out, and so is a null member of a `oneof`,
+    /// which has no default to restore.
     #[must_use]
     pub fn mask(self, value: &Value) -> Vec<String> {
         let mut paths = Vec::new();
@@ -44,9 +52,8 @@ impl Message {
             let Some(given) = value.get(field.json_name) else {
                 continue;
             };
-            let is_set = |other: &Field| !value[other.json_name].is_null();
-            let is_superseded = given.is_null() && field.alternatives().any(is_set);
-            if field.is_output_only() || field.name == "etag" || is_superseded {
+            let is_unselected = given.is_null() && field.alternatives().next().is_some();
+            if field.is_output_only() || field.name == "etag" || is_unselected {
                 continue;
             }
             match field.maskable() {
@@ -119,13 +126,18 @@ enum Path<'a> {
     Root,
     Key(&'a Path<'a>, &'a str),
     Index(&'a Path<'a>, usize),
+    /// The same location, which holds this message.
+    Object(&'a Path<'a>, Message),
 }
 
 impl fmt::Display for Path<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Path::Root => f.write_str("body"),
-            Path::Key(Path::Root, key) => f.write_str(&shortened(key)),
+            Path::Object(path, _) => path.fmt(f),
+            Path::Key(Path::Root | Path::Object(Path::Root, _), key) => {
+                f.write_str(&shortened(key))
+            }
             Path::Key(parent, key) => write!(f, "{parent}.{}", shortened(key)),
             Path::Index(parent, index) => write!(f, "{parent}[{index}]"),
         }
@@ -133,8 +145,7 @@ impl fmt::Display for Path<'_> {
 }
 
 fn shortened(key: &str) -> String {
-    let printable = |c: char| if c.is_control() { '\u{fffd}' } else { c };
-    key.chars().take(KEY_SHOWN_MAX).map(printable).collect()
+    format!("{:.KEY_SHOWN_MAX$}", mask_tokens(key)).replace(char::is_control, "\u{fffd}")
 }
 
 fn is_full(problems: &Problems) -> bool {
@@ -157,22 +168,62 @@ fn unknown_key(
     if is_full(problems) {
         return;
     }
-    let fields = message.fields().iter();
-    let names = fields.filter(|field| !field.is_output_only());
-    let names: Vec<&str> = names
-        .map(|field| field.json_name)
-        .chain(aliases.iter().copied())
-        .collect();
+    let mut names = writable_keys(message);
+    names.extend(aliases);
     let given = shortened(key).to_lowercase();
-    let scores = names
-        .iter()
-        .map(|name| (strsim::jaro_winkler(&given, name), name));
-    let remedy = match scores.max_by(|a, b| a.0.total_cmp(&b.0)) {
-        Some((score, name)) if score > 0.8 => format!("did you mean `{name}`?"),
-        Some(_) => format!("valid keys are {}", names.join(", ")),
-        None => "remove it".to_owned(),
+    let scores = names.iter().map(|name| (similarity(&given, name), *name));
+    let similar = scores.max_by(|a, b| a.0.total_cmp(&b.0));
+    let similar = similar.filter(|(score, _)| *score > 0.8);
+    let remedy = match at_another_level(key, parent).or(similar.map(|(_, name)| name.to_owned())) {
+        Some(path) => format!("did you mean `{path}`?"),
+        None if key == "data" => "send only the contents of a response's `data`".to_owned(),
+        None if names.is_empty() => "remove it".to_owned(),
+        None => format!("valid keys are {}", names.join(", ")),
     };
     report(Path::Key(&parent, key), "unknown key", &remedy, problems);
+}
+
+fn writable_keys(message: Message) -> Vec<&'static str> {
+    let fields = message.fields().iter().filter(|it| !it.is_output_only());
+    fields.map(|field| field.json_name).collect()
+}
+
+/// A score from 0 to 1. It ignores the suffix that all durations share.
+fn similarity(given: &str, name: &str) -> f64 {
+    match [given, name].map(|key| key.trim_end_matches("_seconds")) {
+        ["interval", "every"] | ["every", "interval"] => 1.0,
+        [given, name] => strsim::jaro_winkler(given, name),
+    }
+}
+
+/// The path of the closest field named `key` at any level. The search does not enter or leave a list.
+fn at_another_level(key: &str, path: Path<'_>) -> Option<String> {
+    fn search(message: Message, key: &str, path: Path<'_>, found: &mut Vec<String>) {
+        for field in message.fields().iter().filter(|it| !it.is_output_only()) {
+            let path = Path::Key(&path, field.json_name);
+            if field.json_name == key {
+                found.push(path.to_string());
+            } else if let Some(inner) = field.message().filter(|_| !field.repeated) {
+                search(inner, key, path, found);
+            }
+        }
+    }
+    let (mut outermost, mut found) = (path, Vec::new());
+    while let Path::Object(Path::Key(parent, _), _) = outermost {
+        outermost = **parent;
+    }
+    if let Path::Object(_, message) = outermost {
+        search(message, key, outermost, &mut found);
+    }
+    // `spec.check.tcp.insecure` is closer to `spec.check.insecure` than to `spec.http.insecure`.
+    let given = path.to_string();
+    found.into_iter().min_by_key(|it| {
+        let shared = it
+            .split('.')
+            .zip(given.split('.'))
+            .take_while(|(a, b)| a == b);
+        it.split('.').count() - shared.count()
+    })
 }
 
 fn read_object(
@@ -183,9 +234,10 @@ fn read_object(
 ) -> Vec<u8> {
     let mut out = Vec::new();
     let Some(object) = value.as_object() else {
-        report(path, "must be an object", "", problems);
+        wrong_type(Kind::Message(message), value, path, problems);
         return out;
     };
+    let path = Path::Object(&path, message);
     for (key, value) in object {
         if message.table().ignored.contains(&key.as_str()) {
             continue;
@@ -231,7 +283,10 @@ fn read_field(
                 read_value(field, element, Path::Index(&path, index), out, problems);
             }
         }
-        _ if field.repeated => report(path, "must be an array", "", problems),
+        _ if field.repeated => {
+            let remedy = format!("each element must be {}", expectation(field.kind));
+            report(path, "must be an array", &remedy, problems);
+        }
         _ => read_value(field, value, path, out, problems),
     }
 }
@@ -253,14 +308,13 @@ fn read_value(
             for (key, value) in entries {
                 match value.as_str() {
                     Some(value) => put_entry(field, key, value, out),
-                    None => report(Path::Key(&path, key), "must be a string", "", problems),
+                    None => wrong_type(Kind::String, value, Path::Key(&path, key), problems),
                 }
             }
         }
         _ => {
-            if put_scalar(field, value, out).is_none() && !is_full(problems) {
-                let (message, remedy) = expectation(field.kind);
-                report(path, &message, remedy, problems);
+            if put_scalar(field, value, out).is_none() {
+                wrong_type(field.kind, value, path, problems);
             }
         }
     }
@@ -322,27 +376,35 @@ fn integer(value: &Value) -> Option<i128> {
     number.as_i128().or_else(|| Some(whole()? as i128))
 }
 
-/// The message and remedy for an invalid value.
-fn expectation(kind: Kind) -> (String, &'static str) {
+fn wrong_type(kind: Kind, value: &Value, path: Path<'_>, problems: &mut Problems) {
+    let remedy = match (kind, value) {
+        _ if is_full(problems) => return,
+        (Kind::String, Value::Number(_) | Value::Bool(_)) => "put the value in quotes",
+        _ => "",
+    };
+    report(
+        path,
+        &format!("must be {}", expectation(kind)),
+        remedy,
+        problems,
+    );
+}
+
+/// Describes the valid values of a type.
+fn expectation(kind: Kind) -> String {
     match kind {
-        Kind::Bool => ("must be true or false".into(), ""),
-        Kind::Integer { min, max } => (format!("must be an integer from {min} to {max}"), ""),
-        Kind::Double => ("must be a number".into(), ""),
-        Kind::String => ("must be a string".into(), ""),
-        Kind::Bytes => ("must be a base64 string".into(), ""),
-        Kind::Duration => (
-            "must be a number of seconds, from 0 to 10,000 years".into(),
-            "use a number such as 60 or 2.5",
-        ),
-        Kind::Timestamp => (
-            "must be an RFC 3339 timestamp".into(),
-            "use a time such as 2027-03-28T02:30:00Z",
-        ),
+        Kind::Bool => "true or false".into(),
+        Kind::Integer { min, max } => format!("an integer from {min} to {max}"),
+        Kind::Double => "a number".into(),
+        Kind::String => "a string".into(),
+        Kind::Bytes => "a base64 string".into(),
+        Kind::Duration => "a number of seconds, such as 60 or 2.5".into(),
+        Kind::Timestamp => "an RFC 3339 timestamp, such as 2027-03-28T02:30:00Z".into(),
         Kind::Enum(table) => {
-            let names = table.values.iter();
-            let names: Vec<_> = names.map(|v| format!("\"{}\"", v.json_name)).collect();
-            (format!("must be one of {}", names.join(", ")), "")
+            let names: Vec<_> = table.values.iter().map(|it| it.json_name).collect();
+            format!("one of \"{}\"", names.join("\", \""))
         }
-        Kind::Message(_) | Kind::Map => ("must be an object".into(), ""),
+        Kind::Map => "an object with string values".into(),
+        Kind::Message(message) => format!("an object: {{{}}}", writable_keys(message).join(", ")),
     }
 }

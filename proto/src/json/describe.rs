@@ -31,6 +31,7 @@ pub fn describe(comment: &str, scope: Option<Message>) -> String {
         kept.collect::<String>().trim_end().to_owned()
     });
     let text = paragraphs.collect::<Vec<_>>().join("\n\n");
+    let text = text.replace("the call ", "the request ");
     let parts = text.split('`').enumerate();
     let parts = parts.map(|(index, part)| match index % 2 {
         0 => part.to_owned(),

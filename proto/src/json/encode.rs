@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimePrinter;
 
 use super::tables::{Field, Kind, Message};
-use super::wire::{Malformed, View, Wire, next_field, next_varint};
+use super::wire::{Malformed, Wire, WireView, next_field, next_varint};
 
 /// `0001-01-01T00:00:00Z`, the earliest protobuf timestamp.
 const EARLIEST_SECOND: i64 = -62_135_596_800;
@@ -21,7 +21,7 @@ pub struct Hook {
     /// The JSON keys that are not written from the message's fields.
     pub replaces: &'static [&'static str],
     /// Writes the additional keys, given the encoded message.
-    pub write: fn(View<'_>, &mut Members<'_>),
+    pub write: fn(WireView<'_>, &mut Members<'_>),
 }
 
 /// Appends members to an open JSON object. Keys are not escaped, and `None` is written as null.
@@ -51,7 +51,7 @@ impl Members<'_> {
     }
 
     /// Writes an encoded `Duration` as a number of seconds.
-    pub fn seconds(&mut self, key: &str, value: Option<View<'_>>) {
+    pub fn seconds(&mut self, key: &str, value: Option<WireView<'_>>) {
         match value {
             Some(value) => write_seconds(value, self.key(key)),
             None => self.number(key, None),
@@ -59,7 +59,7 @@ impl Members<'_> {
     }
 
     /// Writes an encoded `Timestamp`.
-    pub fn timestamp(&mut self, key: &str, value: Option<View<'_>>) {
+    pub fn timestamp(&mut self, key: &str, value: Option<WireView<'_>>) {
         match value {
             Some(value) => write_timestamp(value, self.key(key)),
             None => self.number(key, None),
@@ -112,7 +112,7 @@ impl Message {
         encoder.index(self, bytes)?;
         let mut slots = self.fields().iter().zip(&encoder.slots);
         let slot = slots.find(|(other, _)| other.number == field.number);
-        match shown(field, slot.and_then(|(_, slot)| *slot)) {
+        match value_to_write(field, slot.and_then(|(_, slot)| *slot)) {
             Some(value) => encoder.field(field, value)?,
             None => encoder.out.extend_from_slice(b"null"),
         }
@@ -169,7 +169,7 @@ impl<'a> Encoder<'a> {
         let replaced = hook.map_or(&[][..], |hook| hook.replaces);
         self.out.push(b'{');
         for (position, field) in message.fields().iter().enumerate() {
-            if let Some(value) = shown(field, self.slots[base + position])
+            if let Some(value) = value_to_write(field, self.slots[base + position])
                 && except != Some(field.number)
                 && !replaced.contains(&field.json_name)
             {
@@ -178,7 +178,7 @@ impl<'a> Encoder<'a> {
             }
         }
         if let Some(hook) = hook {
-            (hook.write)(View::new(bytes), &mut Members(self.out));
+            (hook.write)(WireView::new(bytes), &mut Members(self.out));
         }
         self.out.push(b'}');
         self.slots.truncate(base);
@@ -190,7 +190,7 @@ impl<'a> Encoder<'a> {
             return self.value(field, value);
         };
         self.out.push(b'[');
-        for element in View::new(elements).values(field.number) {
+        for element in WireView::new(elements).values(field.number) {
             match element {
                 Wire::Bytes(mut packed) if is_numeric(field.kind) => {
                     while !packed.is_empty() {
@@ -224,10 +224,10 @@ impl<'a> Encoder<'a> {
             }
             (Kind::String, Wire::Bytes(bytes)) => write_string(bytes, out),
             (Kind::Bytes, Wire::Bytes(bytes)) => write_json(&BASE64_STANDARD.encode(bytes), out),
-            (Kind::Duration, Wire::Bytes(bytes)) => write_seconds(View::new(bytes), out),
-            (Kind::Timestamp, Wire::Bytes(bytes)) => write_timestamp(View::new(bytes), out),
+            (Kind::Duration, Wire::Bytes(bytes)) => write_seconds(WireView::new(bytes), out),
+            (Kind::Timestamp, Wire::Bytes(bytes)) => write_timestamp(WireView::new(bytes), out),
             (Kind::Message(message), Wire::Bytes(bytes)) => self.object(message, bytes, None)?,
-            (Kind::Map, Wire::Bytes(entries)) => write_map(field, View::new(entries), out),
+            (Kind::Map, Wire::Bytes(entries)) => write_map(field, WireView::new(entries), out),
             _ => return Err(Malformed),
         }
         Ok(())
@@ -236,7 +236,7 @@ impl<'a> Encoder<'a> {
 
 /// The value to write for a field, if any.
 #[inline]
-fn shown<'a>(field: &Field, slot: Option<Wire<'a>>) -> Option<Wire<'a>> {
+fn value_to_write<'a>(field: &Field, slot: Option<Wire<'a>>) -> Option<Wire<'a>> {
     match slot {
         Some(value) => has_json_form(field, value).then_some(value),
         None if !field.has_zero => None,
@@ -294,7 +294,7 @@ fn write_string(bytes: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Sorts by key, because prost encodes a map in a different order each time.
-fn write_map(field: &Field, message: View<'_>, out: &mut Vec<u8>) {
+fn write_map(field: &Field, message: WireView<'_>, out: &mut Vec<u8>) {
     let entries = message.all(field.number);
     let mut entries: Vec<_> = entries.map(|entry| (entry.str(1), entry.str(2))).collect();
     entries.sort_unstable();
@@ -309,7 +309,7 @@ fn write_map(field: &Field, message: View<'_>, out: &mut Vec<u8>) {
 }
 
 /// The seconds and nanoseconds of an encoded `Duration` or `Timestamp`.
-fn seconds_and_nanos(value: View<'_>) -> (i64, i32) {
+fn seconds_and_nanos(value: WireView<'_>) -> (i64, i32) {
     let (mut rest, mut seconds, mut nanos) = (value.bytes(), 0, 0);
     while let Ok((number, Wire::Number(part))) = next_field(&mut rest) {
         match number {
@@ -320,7 +320,7 @@ fn seconds_and_nanos(value: View<'_>) -> (i64, i32) {
     (seconds, nanos)
 }
 
-fn write_seconds(duration: View<'_>, out: &mut Vec<u8>) {
+fn write_seconds(duration: WireView<'_>, out: &mut Vec<u8>) {
     let (seconds, nanos) = seconds_and_nanos(duration);
     if seconds < 0 || nanos < 0 {
         out.push(b'-');
@@ -337,7 +337,7 @@ fn write_seconds(duration: View<'_>, out: &mut Vec<u8>) {
     }
 }
 
-fn write_timestamp(timestamp: View<'_>, out: &mut Vec<u8>) {
+fn write_timestamp(timestamp: WireView<'_>, out: &mut Vec<u8>) {
     let (seconds, nanos) = seconds_and_nanos(timestamp);
     let time = Timestamp::new(seconds.max(EARLIEST_SECOND), nanos.max(0));
     let digits = match nanos {

@@ -285,17 +285,45 @@ fn all_problems_are_reported_and_the_valid_fields_are_kept() {
         "spec.check: cannot be combined with `http`; remove one of them",
         "spec.http.bearer: must be a string",
         "spec.interval: unknown key; did you mean `interval_seconds`?",
-        "spec.labels.team: must be a string",
-        "spec.notify: must be an array",
-        "spec.regions[1]: must be a string",
+        "spec.labels.team: must be a string; put the value in quotes",
+        "spec.notify: must be an array; each element must be a string",
+        "spec.regions[1]: must be a string; put the value in quotes",
         r#"spec.severity: must be one of "info", "warning", "critical""#,
         "spec.successes: must be an integer from 0 to 4294967295",
-        "spec.timeout_seconds: must be a number of seconds, from 0 to 10,000 years; use a number such as 60 or 2.5",
+        "spec.timeout_seconds: must be a number of seconds, such as 60 or 2.5",
     ];
     assert_eq!(lines(&problems), expected);
     let monitor = v1::Monitor::decode(&*bytes).unwrap();
     assert_eq!((&*monitor.name, &*monitor.id), ("api", ""));
     assert_eq!(monitor.spec.unwrap().failures, Some(3));
+}
+
+#[test]
+fn problems_suggest_the_intended_key_or_shape() {
+    #[rustfmt::skip]
+    let cases = [
+        ("Heartbeat", r#"{"spec": {"interval_seconds": 1}}"#, "mean `every_seconds`?"),
+        ("Heartbeat", r#"{"spec": {"cron": "@daily"}}"#, "an object: {expression, time_zone}"),
+        ("HttpSpec", r#"{"headers": {}}"#, "each element must be an object: {name, value}"),
+        ("Monitor", r#"{"labels": {}}"#, "mean `spec.labels`?"),
+        ("Monitor", r#"{"spec": {"tcp": {}}}"#, "mean `spec.check.tcp`?"),
+        ("Monitor", r#"{"spec": {"name": "a"}}"#, "mean `name`?"),
+        ("Monitor", r#"{"spec": {"check": {"tcp": {"ip": "4"}}}}"#, "mean `spec.check.ip`?"),
+        ("Monitor", r#"{"data": {}}"#, "the contents of a response's `data`"),
+        ("ApplyRequest", r#"{"monitors": []}"#, "mean `configuration.monitors`?"),
+        ("Configuration", r#"{"monitors": [{"quorum": "1"}]}"#, "mean `monitors[0].spec.quorum`?"),
+    ];
+    for (name, body, expected) in cases {
+        let mut problems = Problems::none();
+        message(name).read(&body.parse().unwrap(), &mut problems);
+        assert!(problems.to_string().ends_with(expected), "{problems}");
+    }
+    // The search for a key would not end if a request contained itself.
+    for rpc in Rpc::all() {
+        let mut problems = Problems::none();
+        rpc.input.read(&json!({"?": 1}), &mut problems);
+        assert_eq!(lines(&problems).len(), 1);
+    }
 }
 
 #[test]
@@ -388,6 +416,7 @@ fn a_mask_nests_only_below_spec() {
         mask("Heartbeat", json!({"spec": spec})),
         ["spec.cron.expression"]
     );
+    assert_eq!(mask("Channel", json!({"slack": null})), [""; 0]);
     assert_eq!(
         mask("Channel", json!({"webhook": {"url": "u"}})),
         ["webhook"]

@@ -17,9 +17,9 @@ pub(super) enum Wire<'a> {
 
 /// A zero-copy reader for an encoded message. It treats malformed data as the end of the message.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct View<'a>(&'a [u8]);
+pub struct WireView<'a>(&'a [u8]);
 
-impl<'a> View<'a> {
+impl<'a> WireView<'a> {
     /// Wraps an encoded message.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
@@ -33,9 +33,9 @@ impl<'a> View<'a> {
     }
 
     /// The elements of a repeated message or string field.
-    pub fn all(self, number: u32) -> impl Iterator<Item = View<'a>> {
+    pub fn all(self, number: u32) -> impl Iterator<Item = WireView<'a>> {
         self.values(number).filter_map(|value| match value {
-            Wire::Bytes(bytes) => Some(View(bytes)),
+            Wire::Bytes(bytes) => Some(WireView(bytes)),
             Wire::Number(_) => None,
         })
     }

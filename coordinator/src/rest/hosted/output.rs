@@ -4,9 +4,10 @@
 use std::sync::LazyLock;
 
 use vigilmon_common::uptime::LATELY;
-use vigilmon_proto::json::{Field, Hook, Members, Rpc, View};
+use vigilmon_proto::json::{Field, Hook, Members, Rpc, WireView};
 
 use super::message;
+use crate::rest::keys::PLAN_HOOKS;
 
 const MONITOR_SPEC: u32 = 5;
 const MONITOR_PAUSED: u32 = 8;
@@ -36,20 +37,21 @@ pub(in crate::rest) fn hooks(rpc: &Rpc) -> &'static [Hook] {
             hook(
                 "Monitor",
                 &["uptime"][..],
-                monitor as fn(View<'_>, &mut Members<'_>),
+                monitor as fn(WireView<'_>, &mut Members<'_>),
             ),
             hook("Heartbeat", &["uptime"], uptime),
             hook("Incident", &[], incident),
         ]
     });
     // An exported configuration must be valid input for `config/apply`.
-    match rpc.name.starts_with("ConfigService/") {
-        true => &[],
-        false => &*HOOKS,
+    match rpc.name {
+        "ConfigService/Plan" => &*PLAN_HOOKS,
+        name if name.starts_with("ConfigService/") => &[],
+        _ => &*HOOKS,
     }
 }
 
-fn monitor(monitor: View<'_>, out: &mut Members<'_>) {
+fn monitor(monitor: WireView<'_>, out: &mut Members<'_>) {
     static STATUS: LazyLock<Option<&Field>> =
         LazyLock::new(|| message("MonitorState").field("status"));
 
@@ -70,7 +72,7 @@ fn monitor(monitor: View<'_>, out: &mut Members<'_>) {
     uptime(monitor, out);
 }
 
-fn uptime(resource: View<'_>, out: &mut Members<'_>) {
+fn uptime(resource: WireView<'_>, out: &mut Members<'_>) {
     out.object("uptime", |out| {
         let mut periods = resource.all(UPTIME);
         for (span, _) in LATELY {
@@ -83,7 +85,7 @@ fn uptime(resource: View<'_>, out: &mut Members<'_>) {
     });
 }
 
-fn incident(incident: View<'_>, out: &mut Members<'_>) {
+fn incident(incident: WireView<'_>, out: &mut Members<'_>) {
     out.timestamp("started_at", incident.get(INCIDENT_START_TIME));
     out.timestamp("resolved_at", incident.get(INCIDENT_RESOLVE_TIME));
 }

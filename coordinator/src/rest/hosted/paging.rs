@@ -7,12 +7,10 @@ use std::num::NonZeroU32;
 
 use serde_json::{Value, json};
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::json::{Message, View};
+use vigilmon_proto::json::{Message, WireView};
 
 use crate::api::PAGE_SIZE_MAX;
 
-/// The operations with numbered pages, and their default page sizes.
-const NUMBERED: [(&str, u64); 2] = [("listMonitors", 20), ("listMonitorIncidents", 30)];
 const PAGE: &str = "page";
 const PAGE_TOKEN: &str = "page_token";
 
@@ -24,13 +22,22 @@ pub(in crate::rest) struct Paging {
 }
 
 impl Paging {
+    /// `None` if the operation has no numbered pages.
+    pub(in crate::rest) fn default_size(operation_id: &str) -> Option<u64> {
+        match operation_id {
+            "listMonitors" => Some(20),
+            "listMonitorIncidents" => Some(30),
+            _ => None,
+        }
+    }
+
     /// Removes the page number from the query. `None` if the operation has no numbered pages.
     pub(super) fn rewrite(
         operation_id: &str,
         query: &mut Vec<(String, String)>,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let &(_, default_size) = NUMBERED.iter().find(|(id, _)| *id == operation_id)?;
+        let default_size = Self::default_size(operation_id)?;
         query.retain(|(key, value)| key != PAGE_TOKEN || !value.is_empty());
         let has_token = query.iter().any(|(key, _)| key == PAGE_TOKEN);
         let mut page = NonZeroU32::MIN;
@@ -69,7 +76,11 @@ impl Paging {
     }
 
     /// The fields that select the page, given the rest of the encoded request.
-    pub(super) fn fields(&self, message: Message, request: View<'_>) -> [(&'static str, Value); 2] {
+    pub(super) fn fields(
+        &self,
+        message: Message,
+        request: WireView<'_>,
+    ) -> [(&'static str, Value); 2] {
         let given = message
             .field("page_size")
             .map(|field| request.varint(field.number));
@@ -88,7 +99,7 @@ impl Paging {
 
     /// The JSON of `meta` for an encoded response.
     pub(in crate::rest) fn meta(&self, message: Message, response: &[u8]) -> String {
-        let response = View::new(response);
+        let response = WireView::new(response);
         let token = message
             .field("next_page_token")
             .map(|field| response.str(field.number));

@@ -15,8 +15,9 @@ use crate::rest::routes::{Output, PREFIX, ROUTES, Verb};
 pub(super) const ROLE_KEY: &str = "x-required-role";
 
 const INTRODUCTION: &str = "\
-Every request requires an API token in the header `Authorization: Bearer vtk_…`. Create a token \
-with `vigilmon token create`. Each operation specifies the role that it requires. An `editor` \
+Every request requires an API token in the header `Authorization: Bearer vtk_…`. The first \
+admin token is in `context.toml` in the coordinator's data directory. Create others with \
+`POST /tokens` or `vigilmon token add`. Each operation specifies the role that it requires. An `editor` \
 can do everything that a `viewer` can, and an `admin` everything that an `editor` can.
 
 Responses contain the result in `data`. Lists also have `meta`: to request the next page, pass \
@@ -24,8 +25,16 @@ Responses contain the result in `data`. Lists also have `meta`: to request the n
 RFC 3339.
 
 `PATCH` changes only the keys that are present, and `null` restores a default. Lists and maps \
-are replaced as a whole. Unknown keys are rejected. Output-only keys are ignored, so you can \
-edit the `data` of a response and send it back.";
+are replaced as a whole. Unknown keys are rejected. You can send back the `data` of a response, \
+but three rules apply when you edit it:
+
+- Output-only keys are ignored, including `paused`. To pause a monitor or heartbeat, use its \
+`/pause` and `/resume` routes, or a monitor's `is_active`.
+- A monitor's `url`, `method` and `check_interval_seconds` repeat values of `spec`, and are rejected \
+if they contradict it. Send only `etag` and `spec`: \
+`jq '.data | {etag, spec} | .spec.interval_seconds = 60'`.
+- A channel's type, such as `webhook`, is replaced as a whole, so omitted keys such as `headers` are \
+removed. Send all of its keys, with `…` for each stored secret that you want to keep.";
 
 /// The document for a coordinator at this public URL.
 pub(super) fn generate(public_url: &str) -> Value {
@@ -60,7 +69,9 @@ pub(super) fn generate(public_url: &str) -> Value {
         },
     });
     hosted::extend(&mut document);
-    rename_rpcs(&mut document, &operation_ids());
+    document["components"]["schemas"]["ConfigProblem"]["properties"]["field"]["description"] =
+        "The invalid key, such as `configuration.monitors[3].spec.http.url`.".into();
+    rename_rpcs(&mut document, &routes_by_rpc());
     document
 }
 
@@ -94,6 +105,7 @@ fn describe(operation: &Operation, schemas: &mut Schemas) -> Value {
     object["responses"][operation.status.as_str()] = response(operation, schemas);
     if let Some(schema) = body_schema(operation, schemas) {
         let is_required = match &operation.body {
+            Body::Fields(_) if route.verb == Verb::Patch => true,
             Body::Fields(fields) => fields.iter().any(|field| field.is_required()),
             _ => route.verb != Verb::Patch,
         };
@@ -131,8 +143,9 @@ fn description(operation: &Operation) -> String {
         }
         Output::Merged => {
             "Returns the entire configuration. Unless `show_secrets` is set, secrets are returned \
-             as `…`, which `planConfig` and `applyConfig` interpret as the stored value."
+             as `…`, which `Plan` and `Apply` interpret as the stored value."
         }
+        Output::File => "Returns a consistent backup of the coordinator's state as a file.",
         // The role comes from the method table instead.
         _ => match comment.rsplit_once(" Requires the ") {
             Some((before, role)) if role.ends_with(" role.") => before,
@@ -149,11 +162,15 @@ fn parameters(operation: &Operation, schemas: &mut Schemas) -> Value {
         if schema["minimum"].as_i64().is_some_and(i64::is_negative) {
             schema["minimum"] = 0.into();
         }
+        let mut description = field.description();
+        if place == "path" {
+            description.truncate(description.find(" If empty").unwrap_or(description.len()));
+        }
         json!({
             "name": name,
             "in": place,
             "required": place == "path" || field.is_required(),
-            "description": field.description(),
+            "description": description,
             "schema": schema,
         })
     };
@@ -187,13 +204,14 @@ fn body_schema(operation: &Operation, schemas: &mut Schemas) -> Option<Value> {
     match &operation.body {
         Body::None => None,
         Body::Fields(fields) if fields.is_empty() => None,
-        Body::Resource(_, message) | Body::Inlined(message) => {
-            Some(message.schema(direction, schemas))
-        }
+        Body::Resource(_, message) => Some(message.schema(direction, schemas)),
         Body::Fields(fields) => {
             let id = operation.route.operation_id;
             let mut schema = object(fields.iter().copied(), direction, operation, schemas);
-            schema["description"] = format!("The request body of `{id}`.").into();
+            schema["description"] = "The request body.".into();
+            if direction == Direction::Patch {
+                schema["required"] = fields.iter().map(|field| field.json_name).collect();
+            }
             let name = format!("{}Request", capitalized(id));
             Some(register(schemas, &name, schema))
         }
@@ -214,7 +232,8 @@ fn object(
     let keys: Vec<&str> = fields.map(|field| field.json_name).collect();
     let mut schema = message.object_schema(direction, schemas);
     if let Some(Value::Object(properties)) = schema.get_mut("properties") {
-        properties.retain(|key, _| keys.contains(&key.as_str()));
+        let is_ignored = |it: &Value| direction != Direction::Output && it["readOnly"] == true;
+        properties.retain(|key, it| keys.contains(&key.as_str()) || is_ignored(it));
     }
     if let Some(Value::Array(required)) = schema.get_mut("required") {
         required.retain(|key| keys.iter().any(|kept| key == kept));
@@ -306,12 +325,12 @@ fn described(mut schema: Value, description: &str) -> Value {
     schema
 }
 
-/// Replaces the names of RPCs in all descriptions with operation IDs.
-fn rename_rpcs(value: &mut Value, names: &BTreeMap<String, &str>) {
+/// Replaces the names of RPCs in all descriptions with their routes.
+fn rename_rpcs(value: &mut Value, names: &BTreeMap<String, String>) {
     match value {
         Value::String(text) if text.contains('`') => {
             let spans = text.split('`');
-            let spans = spans.map(|span| names.get(span).copied().unwrap_or(span));
+            let spans = spans.map(|span| names.get(span).map_or(span, String::as_str));
             *text = spans.collect::<Vec<_>>().join("`");
         }
         Value::Array(items) => items.iter_mut().for_each(|it| rename_rpcs(it, names)),
@@ -320,11 +339,12 @@ fn rename_rpcs(value: &mut Value, names: &BTreeMap<String, &str>) {
     }
 }
 
-/// Operation IDs by `Method` and `Service.Method`. If a name has several routes, the last one wins.
-fn operation_ids() -> BTreeMap<String, &'static str> {
+/// Routes by `Method` and `Service.Method`. If a name has several routes, the last one wins.
+fn routes_by_rpc() -> BTreeMap<String, String> {
     let names = ROUTES.iter().flat_map(|route| {
         let method = route.rpc.rsplit('/').next().unwrap_or_default();
-        [method.to_owned(), route.rpc.replace('/', ".")].map(|name| (name, route.operation_id))
+        let text = format!("{} {}", route.verb.as_str(), route.path);
+        [method.to_owned(), route.rpc.replace('/', ".")].map(|name| (name, text.clone()))
     });
     names.collect()
 }
@@ -332,6 +352,26 @@ fn operation_ids() -> BTreeMap<String, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn descriptions_use_rest_terms_and_defaults() {
+        let document = generate("http://localhost");
+        let text = document.to_string();
+        for term in [
+            "_UNSPECIFIED",
+            "Request`",
+            "Request.",
+            "the call ",
+            "chunks",
+            "\"skip\"",
+        ] {
+            assert!(!text.contains(term), "{term}");
+        }
+        let parameters = document["paths"]["/monitors/{ref}/incidents"]["get"].to_string();
+        assert!(parameters.contains("Defaults to 30.") && !parameters.contains("all incidents"));
+        let region = &document["components"]["schemas"]["UpdateRegionRequest"];
+        assert_eq!(region["required"], json!(["display_name"]));
+    }
 
     #[test]
     fn every_schema_is_referenced_and_every_reference_resolves() {

@@ -7,19 +7,20 @@ use crate::rest::routes::Verb;
 
 /// The status, the name of the response, and its description.
 #[rustfmt::skip]
-const ERRORS: [(u16, &str, &str); 12] = [
+const ERRORS: [(u16, &str, &str); 13] = [
     (400, "BadRequest", "The request body is not valid JSON."),
     (401, "Unauthorized", "The API token is missing, unknown, expired or revoked."),
     (403, "Forbidden", "The token's role or project does not permit the request."),
     (404, "NotFound", "The object that the request selects does not exist."),
+    (405, "MethodNotAllowed", "The path does not support the method."),
     (408, "RequestTimeout", "The request body did not arrive in time."),
     (409, "Conflict", "The `etag` is stale, or the current state does not permit the request."),
     (413, "ContentTooLarge", "The request body exceeds the size limit."),
     (421, "UnknownHost", "The `Host` header is neither an IP address nor the host of the public URL."),
-    (422, "InvalidFields", "Fields or parameters are invalid, or the name is already in use. `errors` lists every problem."),
+    (422, "InvalidFields", "Fields or parameters are invalid, or the name is already in use. `errors` lists the problems."),
     (429, "TooManyRequests", "A rate limit is exceeded. Retry after the number of seconds in `Retry-After`."),
     (500, "InternalError", "The coordinator failed to process the request. See its log."),
-    (503, "Unavailable", "The coordinator or its store is temporarily unavailable. Retry with backoff."),
+    (503, "Unavailable", "The coordinator or its store is temporarily unavailable. Check whether a change was made before you repeat it."),
 ];
 
 /// The error responses of an operation, by status.

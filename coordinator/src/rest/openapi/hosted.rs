@@ -3,6 +3,8 @@
 use serde_json::{Value, json};
 
 use super::document::reference;
+use crate::rest::hosted::Paging;
+use crate::rest::routes::ROUTES;
 
 /// Extends a generated document.
 pub(super) fn extend(document: &mut Value) {
@@ -10,17 +12,23 @@ pub(super) fn extend(document: &mut Value) {
     keep_plain_in_configuration(schemas);
     extend_responses(schemas);
     extend_monitor_requests(schemas);
-    for (path, page_size) in [("/monitors", 20), ("/monitors/{ref}/incidents", 30)] {
+    for route in ROUTES {
+        let Some(size) = Paging::default_size(route.operation_id) else {
+            continue;
+        };
+        let parameters = &mut document["paths"][route.path]["get"]["parameters"];
+        let all = parameters.as_array_mut().into_iter().flatten();
+        for parameter in all.filter(|it| it["name"] == "page_size") {
+            let text = parameter["description"].as_str().unwrap_or_default();
+            parameter["description"] = text.replace("to 100.", &format!("to {size}.")).into();
+        }
         let page = json!({
             "name": "page",
             "in": "query",
-            "description": format!(
-                "The page number, as an alternative to `page_token`. Pages start at 1 and have \
-                 {page_size} items by default."
-            ),
+            "description": "The page number, starting at 1, as an alternative to `page_token`.",
             "schema": {"type": "integer", "minimum": 1, "maximum": u32::MAX},
         });
-        push(&mut document["paths"][path]["get"]["parameters"], page);
+        push(parameters, page);
     }
 }
 

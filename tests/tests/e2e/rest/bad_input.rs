@@ -1,6 +1,7 @@
 //! Invalid requests return all errors at once and change nothing.
 
 use serde_json::json;
+use vigilmon_tests::background;
 use vigilmon_tests::target::Target;
 
 use super::{heartbeat, http_monitor, start};
@@ -25,7 +26,8 @@ fn invalid_requests_report_every_error_and_change_nothing() {
             br#"{"name": "a", "name": "b"}"#,
             "duplicate key `name` at line 1",
         ),
-        (b"name=a", "line 1 column"),
+        (b"name=a", "not form data"),
+        (b"\xff\xfe{\0}\0", "encode it as UTF-8"),
         (deep.as_bytes(), "nested more than 32 levels deep"),
     ] {
         let message = rest.send("POST", "/monitors", &[], body).error(400);
@@ -51,6 +53,29 @@ fn invalid_requests_report_every_error_and_change_nothing() {
             spec_keys,
         ),
         ("PATCH /monitors/site", json!({ "nmae": "x" }), "nmae"),
+        (
+            "PATCH /monitors/site",
+            json!({ "spec": { "regions": [1, "mars"], "labels": { "a": 1, "B B": "x" } } }),
+            "spec.labels spec.labels.a spec.regions spec.regions[0]",
+        ),
+        ("PATCH /monitors/site", json!({ "spec": null }), "spec"),
+        ("PATCH /heartbeats/job", json!({ "spec": null }), "spec"),
+        (
+            "PATCH /heartbeats/job",
+            json!({ "spec": { "cron": "@daily" } }),
+            "spec.cron",
+        ),
+        (
+            "PATCH /monitors/site",
+            json!({ "spec": { "check": { "ip": null } } }),
+            "spec.check",
+        ),
+        (
+            "POST /monitors/site/pause?project=default",
+            json!({ "project": "a" }),
+            "project",
+        ),
+        ("POST /routes", json!({ "name": "a", "to": [1] }), "to[0]"),
         ("POST /monitors", json!([]), "body"),
         ("POST /checks", json!({}), "spec"),
         (
@@ -138,10 +163,11 @@ fn invalid_requests_report_every_error_and_change_nothing() {
         rest.get(&format!("/monitors/{token}")),
         rest.get(&format!("/monitors?{token}=1")),
         rest.post("/heartbeats", &json!({ token: 1 })),
+        rest.post("/heartbeats", &json!({ format!("{:40}{token}", ""): 1 })),
     ] {
         assert!(response.status >= 400);
         assert!(
-            !response.text().contains(&token[4..40]),
+            !response.text().contains(&token[4..20]),
             "{}",
             response.text()
         );
@@ -172,4 +198,56 @@ fn invalid_requests_report_every_error_and_change_nothing() {
     assert_eq!(put.headers["allow"], "GET, PATCH, DELETE");
 
     assert_eq!(rest.get("/config").data(200), before);
+}
+
+#[test]
+fn errors_explain_the_fix_in_rest_terms() {
+    let (up, rest) = start();
+    let url = up.url("/hook");
+    let hook = json!({ "name": "hook", "webhook": { "url": url } });
+    rest.post("/channels", &hook).data(201);
+    rest.post("/heartbeats", &heartbeat("a--timeout")).data(201);
+    let tcp = json!({ "tcp": { "address": "127.0.0.1:9" }, "insecure": true });
+    let slack = json!({ "url": "https://hooks.slack.com/services/T/B/abcdefgh" });
+    let telegram = json!({ "name": "telegram", "settings": { "url": url } });
+
+    #[rustfmt::skip]
+    let cases = [
+        ("POST /heartbeats", heartbeat("a--timeout"), "`a--timeout` already exists"),
+        ("GET /monitors/db%20--at", json!({}), "`db --at` does not exist"),
+        ("GET /monitors/a--timeout", json!({}), "use `/api/v1/heartbeats`"),
+        ("GET /monitors?per_page=5", json!({}), ", page"),
+        ("POST /channels", json!({ "name": "a" }), "body: a channel needs a type; specify `webhook`"),
+        ("POST /channels", json!({ "name": "a", "service": telegram }), "such as 123456:ABC-DEF"),
+        ("POST /channels", json!({ "name": "a", "discord": slack }), "use the key `slack`"),
+        ("POST /checks", json!({ "spec": { "check": tcp } }), "set this key to null"),
+        ("PATCH /channels/hook", json!({ "webhook": { "template": "" } }), "replaced as a whole"),
+        ("PATCH /channels/hook", json!({ "service": {} }), "replaced as a whole"),
+        ("PATCH /channels/hook", json!({ "etag": "9" }), "its current `etag`"),
+        ("PATCH /channels/hook", json!({ "etag": "9", "name": "b" }), "its current `etag`"),
+    ];
+    for (request, body, expected) in cases {
+        let (method, path) = request.split_once(' ').unwrap();
+        let response = rest.send(method, path, &[], body.to_string());
+        let message = response.json["message"].as_str().unwrap_or_default();
+        assert!(message.contains(expected), "{request}: {}", response.text());
+    }
+
+    let conditional = rest.send("DELETE", "/channels/hook", &[("if-match", "\"9\"")], "");
+    assert_eq!(conditional.invalid_keys(), ["If-Match"]);
+    let unversioned = background::get(&up.url("/api/monitors")).unwrap();
+    assert_eq!(unversioned.status, 404);
+    assert!(unversioned.body.contains("start with /api/v1"));
+    let too_fast = json!({ "name": "b", "spec": { "every_seconds": 0 } });
+    let plan = json!({ "configuration": { "heartbeats": [too_fast] } });
+    assert_eq!(
+        rest.post("/config/plan", &plan).data(200)["problems"][0]["field"],
+        "configuration.heartbeats[0].spec.every_seconds"
+    );
+
+    // Typed clients send null for the members of a `oneof` that they do not use.
+    let cron = json!({ "spec": { "cron": null } });
+    rest.patch("/heartbeats/a--timeout", &cron).data(200);
+    rest.patch("/channels/hook", &json!({ "slack": null }))
+        .data(200);
 }

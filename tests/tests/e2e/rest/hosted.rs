@@ -259,12 +259,6 @@ fn errors_use_the_keys_of_the_request_and_change_nothing() {
         ),
         (
             "api",
-            json!({ "url": URL, "spec": null }),
-            "url",
-            "contradicts",
-        ),
-        (
-            "api",
             json!({ "url": URL, "spec": tcp }),
             "url",
             "only to HTTP",
@@ -432,8 +426,7 @@ fn incidents_have_numbered_pages_and_can_be_listed_by_heartbeat_name() {
     }
     let listed = |path: &str| column(&rest.get(path).data(200), "id");
     assert_eq!(listed("/heartbeats/job/incidents"), ids);
-    assert_eq!(listed("/incidents?monitor=job&skip=29"), ids[29..]);
-    assert_eq!(rest.get("/incidents?skip=-1").invalid_keys(), ["skip"]);
+    assert_eq!(rest.get("/incidents?skip=1").invalid_keys(), ["skip"]);
     rest.get("/monitors/missing/incidents").error(404);
 
     for (query, items, page) in [

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use vigilmon_tests::background;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
@@ -84,6 +84,18 @@ fn a_standby_forwards_requests_and_streams() {
             .len(),
         2
     );
+    let document = |node: &Up| -> Value {
+        let response = background::get(&node.url("/api/openapi.json")).unwrap();
+        response.body.parse().unwrap()
+    };
+    let forwarded = document(standby);
+    assert_eq!(forwarded, document(&cluster.nodes[0]));
+    let schema = &forwarded["components"]["schemas"]["Heartbeat"];
+    let job = rest.get("/heartbeats/job").data(200);
+    let job = job.as_object().unwrap();
+    assert!(job.keys().all(|key| schema["properties"][key].is_object()));
+    let required = schema["required"].as_array().unwrap();
+    assert!(required.iter().all(|key| job.contains_key(text(key))));
     assert_eq!(rest.get("/backup").status, 200);
     assert_eq!(
         rest.post("/heartbeats", &heartbeat("job")).invalid_keys(),
