@@ -14,7 +14,7 @@ use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
 
 use super::serve::Ping;
-use super::{Hosts, KnownHost, Peer, Pings, PublicPages, named_host, status};
+use super::{Hosts, Peer, Pings, PublicPages, status};
 
 /// Answers the requests of an HTTP server.
 pub(crate) trait Handler: Send + Sync {
@@ -80,8 +80,7 @@ async fn check_api_host(
     State(hosts): State<Arc<Hosts>>,
     request: Request,
 ) -> Result<Request, impl IntoResponse> {
-    let is_known = request.extensions().get::<KnownHost>().is_some();
-    if is_known || named_host(&request).is_some_and(|host| hosts.allow(host)) {
+    if hosts.allow_request(&request) {
         return Ok(request);
     }
     let message = "unknown hostname; use the coordinator's IP address, or set --public-url to the \

@@ -67,7 +67,10 @@ impl Failure {
         let mut message = String::new();
         let mut errors = BTreeMap::<_, Vec<_>>::new();
         for problem in problems.iter().take(PROBLEMS_MAX) {
-            let key = printable(&problem.field);
+            let key = match problem.field.as_str() {
+                "" => "\"\"".to_owned(),
+                key => printable(key),
+            };
             let text = printable(&with_hint(&problem.message, &problem.remedy));
             if message.is_empty() {
                 message = format!("{key}: {text}");

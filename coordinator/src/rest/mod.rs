@@ -16,7 +16,7 @@ use http::header::{CACHE_CONTROL, IF_MATCH, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, StatusCode};
 use prometheus_client::metrics::counter::Counter;
 use vigilmon_common::id::TokenId;
-use vigilmon_common::problem::Problems;
+use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rate_limit::RateLimiter;
 use vigilmon_proto::json::WireView;
 
@@ -41,7 +41,7 @@ mod tests;
 use body::BodyReader;
 use error::Failure;
 use hosted::Hosted;
-use operation::Operation;
+use operation::{Body, Operation};
 use request::{EncodedRequest, Input};
 use routes::{Output, PREFIX, Verb};
 
@@ -173,10 +173,21 @@ async fn call(
         return unchanged(operation, viewer, input).await;
     }
     let reported = if problems.is_empty() {
-        match operation.method.call(viewer, request).await {
+        let mut reported = match operation.method.call(viewer.clone(), request.clone()).await {
             Err(ApiError::Invalid(reported)) => reported,
             result => return result,
+        };
+        // Only a dry run reports a duplicate name together with other problems.
+        let is_name = |it: &&Problem| it.field == "name";
+        if matches!(operation.body, Body::Resource(..))
+            && !reported.as_slice().iter().any(|it| is_name(&it))
+        {
+            let all = operation.method.validate(viewer, request).await;
+            if let Some(duplicate) = all.as_slice().iter().find(is_name) {
+                reported.extend(duplicate.clone().into());
+            }
         }
+        reported
     } else if input.body.is_object() {
         operation.method.validate(viewer, request).await
     } else {

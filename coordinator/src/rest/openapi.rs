@@ -46,6 +46,11 @@ async fn serve_document(State(files): State<Arc<Files>>) -> Response {
     let generate = || document::generate(&files.public_url).to_string().into();
     let headers = [
         (CONTENT_TYPE, "application/json"),
+        // Otherwise a browser requests /favicon.ico, which can be outside the base path.
+        (
+            CONTENT_SECURITY_POLICY,
+            "default-src 'none'; frame-ancestors 'none'",
+        ),
         (CACHE_CONTROL, "no-cache"),
     ];
     (headers, files.document.get_or_init(generate).clone()).into_response()

@@ -8,7 +8,7 @@ use vigilmon_proto::json::{Message, Rpc};
 use vigilmon_proto::keys::{self, Table, ValueType};
 
 use super::keys::proto_path;
-use super::operation::{Body, UPDATE_MASK};
+use super::operation::UPDATE_MASK;
 use super::routes::{Output, ROUTES};
 use super::*;
 

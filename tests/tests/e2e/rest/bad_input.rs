@@ -77,6 +77,17 @@ fn invalid_requests_report_every_error_and_change_nothing() {
         ),
         ("POST /routes", json!({ "name": "a", "to": [1] }), "to[0]"),
         ("POST /monitors", json!([]), "body"),
+        (
+            "POST /monitors",
+            json!({ "name": "site", "url": "ftp://a" }),
+            "name url",
+        ),
+        (
+            "POST /regions",
+            json!({ "id": "Not Valid", "x": 1 }),
+            "id x",
+        ),
+        ("GET /monitors?=1", json!({}), "\"\""),
         ("POST /checks", json!({}), "spec"),
         (
             "POST /checks",
