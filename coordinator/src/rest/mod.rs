@@ -175,6 +175,10 @@ async fn call(
     let reported = if problems.is_empty() {
         let mut reported = match operation.method.call(viewer.clone(), request.clone()).await {
             Err(ApiError::Invalid(reported)) => reported,
+            Ok(Reply::Message(empty)) if empty.is_empty() => {
+                require_incident_subject(operation, &viewer, &input)?;
+                return Ok(Reply::Message(empty));
+            }
             result => return result,
         };
         // Only a dry run reports a duplicate name together with other problems.
@@ -195,6 +199,17 @@ async fn call(
     };
     keys::merge(operation, &input.body, &mut problems, &reported);
     Err(problems.into())
+}
+
+/// `ListIncidents` accepts any ID, because a deleted monitor keeps its incidents. In a path, an ID that
+/// has neither a monitor nor incidents is not found.
+fn require_incident_subject(operation: &Operation, viewer: &Viewer, input: &Input) -> Result<(), ApiError> {
+    if let ("IncidentService/ListIncidents", [reference]) = (operation.route.rpc, &input.path[..])
+        && viewer.heartbeat(reference).is_err()
+    {
+        viewer.monitor(reference)?;
+    }
+    Ok(())
 }
 
 /// Responds to a PATCH that changes no field with the current resource, if its etag matches.

@@ -440,4 +440,13 @@ fn incidents_have_numbered_pages_and_can_be_listed_by_heartbeat_name() {
         assert_eq!(column(&response.data(200), "id"), ids[items], "{query}");
         assert_eq!(response.json["meta"]["current_page"], page, "{query}");
     }
+
+    let without_incidents = rest.post("/heartbeats", &heartbeat("idle")).data(201);
+    let [kept, gone] = [&job, &without_incidents].map(|it| format!("/heartbeats/{}", text(&it["id"])));
+    assert_eq!(rest.get(&format!("{gone}/incidents")).data(200), json!([]));
+    for path in [&kept, &gone] {
+        rest.delete(path).data(200);
+    }
+    assert_eq!(listed(&format!("{kept}/incidents")), ids);
+    rest.get(&format!("{gone}/incidents")).error(404);
 }
