@@ -203,7 +203,11 @@ async fn call(
 
 /// `ListIncidents` accepts any ID, because a deleted monitor keeps its incidents. In a path, an ID that
 /// has neither a monitor nor incidents is not found.
-fn require_incident_subject(operation: &Operation, viewer: &Viewer, input: &Input) -> Result<(), ApiError> {
+fn require_incident_subject(
+    operation: &Operation,
+    viewer: &Viewer,
+    input: &Input,
+) -> Result<(), ApiError> {
     if let ("IncidentService/ListIncidents", [reference]) = (operation.route.rpc, &input.path[..])
         && viewer.heartbeat(reference).is_err()
     {

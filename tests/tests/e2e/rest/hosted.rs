@@ -442,7 +442,8 @@ fn incidents_have_numbered_pages_and_can_be_listed_by_heartbeat_name() {
     }
 
     let without_incidents = rest.post("/heartbeats", &heartbeat("idle")).data(201);
-    let [kept, gone] = [&job, &without_incidents].map(|it| format!("/heartbeats/{}", text(&it["id"])));
+    let [kept, gone] =
+        [&job, &without_incidents].map(|it| format!("/heartbeats/{}", text(&it["id"])));
     assert_eq!(rest.get(&format!("{gone}/incidents")).data(200), json!([]));
     for path in [&kept, &gone] {
         rest.delete(path).data(200);
