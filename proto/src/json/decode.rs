@@ -380,6 +380,7 @@ fn wrong_type(kind: Kind, value: &Value, path: Path<'_>, problems: &mut Problems
     let remedy = match (kind, value) {
         _ if is_full(problems) => return,
         (Kind::String, Value::Number(_) | Value::Bool(_)) => "put the value in quotes",
+        (Kind::Duration, Value::Number(_)) => "it cannot be negative or exceed 10,000 years",
         _ => "",
     };
     report(
