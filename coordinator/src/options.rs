@@ -83,7 +83,7 @@ pub struct Flags {
     /// for 0.0.0.0 or ::, the local IP address of the database connection]
     #[arg(long, value_name = "HOST:PORT", env = "VIGILMON_ADVERTISE")]
     pub advertise: Option<String>,
-    /// Listen address for the web UI, pings and health endpoints [default: 127.0.0.1:8440]
+    /// Listen address for the web UI, REST API, pings and health endpoints [default: 127.0.0.1:8440]
     #[arg(long, value_name = "ADDR", env = "VIGILMON_HTTP")]
     pub http: Option<String>,
     /// Listen address for gRPC over TLS, used by agents, the CLI and integrations

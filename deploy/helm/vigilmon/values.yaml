@@ -149,7 +149,7 @@ grpcService:
   annotations: {}
   loadBalancerSourceRanges: []
 
-# Ingress for the dashboard, status pages and pings. Its host and path are those of coordinator.publicUrl.
+# Ingress for the dashboard, REST API, status pages and pings. Its host and path are those of coordinator.publicUrl.
 ingress:
   enabled: false
   className: ""
