@@ -72,7 +72,8 @@ fn a_monitor_and_its_incidents_have_the_hosted_fields() {
     );
 
     site.behave(Behaviour::body("broken"));
-    wait_for_status(&rest, &path, "down");
+    let down = wait_for_status(&rest, &path, "down");
+    assert!(down["uptime"]["24h"].is_number(), "{down}");
     let incidents = format!("{path}/incidents");
     let open = &rest.get(&incidents).data(200)[0];
     assert_eq!(
@@ -87,7 +88,6 @@ fn a_monitor_and_its_incidents_have_the_hosted_fields() {
         rest.get(&path).data(200)["last_checked_at"],
         paused["last_checked_at"]
     );
-    assert!(paused["uptime"]["24h"].is_number(), "{paused}");
     let resolved = &rest.get(&incidents).data(200)[0];
     assert_eq!(text(&resolved["resolved_at"]), resolved["resolve_time"]);
     assert!(
