@@ -23,8 +23,6 @@ const START_OWN: &str = "run `vigilmon up`";
 pub(crate) const GLOBAL: &str = "Global options (also read from variables such as VIGILMON_TOKEN)";
 /// Longest context file, in bytes.
 const FILE_MAX: u64 = 1024 * 1024;
-/// The only project of this version.
-const DEFAULT_PROJECT: &str = "default";
 
 /// The flags that say which coordinator is meant.
 #[derive(Args, Clone, Debug)]
@@ -72,7 +70,7 @@ pub(crate) struct ContextFlags {
         env = "VIGILMON_CA"
     )]
     ca: Option<PathBuf>,
-    /// Project name [default: default]
+    /// Project to act on [default: the token's project]
     #[arg(
         long,
         global = true,
@@ -93,7 +91,7 @@ pub(crate) struct Context {
     pub(crate) ca: Option<Vec<u8>>,
     /// The token.
     pub(crate) token: String,
-    /// The project.
+    /// The selected project. Empty selects the token's project.
     pub(crate) project: String,
     /// How to start the coordinator, for hints.
     pub(crate) start_hint: &'static str,
@@ -135,16 +133,14 @@ impl ContextFlags {
             let hint = format!("use --{what}, or set `{what}` in the context file");
             Failure::usage(format!("no {what} specified"), hint)
         };
-        let project = self.project.clone().or(file.project);
-        let project = project.unwrap_or_else(|| DEFAULT_PROJECT.to_owned());
-        if project != DEFAULT_PROJECT {
-            let message = format!("project `{project}` does not exist");
-            return Err(Failure::new(
-                exit::FAILED,
-                message,
-                "the only project is `default`",
-            ));
-        }
+        let project = match &self.project {
+            Some(given) => selected_project(given)?,
+            // Servers write `default` to the file, which must not override another token's project.
+            None => file
+                .project
+                .filter(|name| name != "default")
+                .unwrap_or_default(),
+        };
         let ca = self
             .ca
             .clone()
@@ -221,6 +217,14 @@ impl ContextFlags {
         let hint = format!("{start}, or specify --endpoint, --token and --ca");
         Failure::new(exit::UNREACHABLE, message, hint)
     }
+}
+
+/// Rejects an empty name: with an unset shell variable, an operator would act on `default`.
+fn selected_project(given: &str) -> Result<String, Failure> {
+    text::value(given).map(str::to_owned).map_err(|error| {
+        let hint = "specify a project name, or omit --project and unset VIGILMON_PROJECT";
+        Failure::usage(format!("--project {error}"), hint)
+    })
 }
 
 fn start_hint(context_file: &Path) -> &'static str {

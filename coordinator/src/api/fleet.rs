@@ -235,6 +235,7 @@ fn region_to_wire(directory: &Directory, region: &Region) -> v1::Region {
         display_name: directory.display_name(region),
         agents_connected: count(connected.len()),
         agents_lost: count(lost.len()),
+        private: false,
     }
 }
 

@@ -59,7 +59,10 @@ impl Input {
         match &operation.body {
             Body::None if operation.route.verb == Verb::Get => {}
             Body::None => self.encode_fields(operation, &[], &mut out, &mut problems),
-            Body::Fields(fields) => self.encode_fields(operation, fields, &mut out, &mut problems),
+            Body::Fields(fields) => {
+                self.encode_fields(operation, fields, &mut out, &mut problems);
+                self.encode_mask(operation, fields, &mut out, &mut problems);
+            }
             Body::Resource(field, resource) => {
                 field.wrap(&resource.read(&self.body, &mut problems), &mut out);
                 if let Some(mask) = operation.rpc.input.field(UPDATE_MASK) {
@@ -110,6 +113,32 @@ impl Input {
         }
     }
 
+    /// Sets the request's field mask, if it has one, to those of `fields` that the body contains.
+    fn encode_mask(
+        &self,
+        operation: &Operation,
+        fields: &[&Field],
+        out: &mut Vec<u8>,
+        problems: &mut Problems,
+    ) {
+        let mask = operation.rpc.input.field(UPDATE_MASK);
+        let (Some(mask), Some(body), [first, ..]) = (mask, self.body.as_object(), fields) else {
+            return;
+        };
+        let given = fields.iter().filter(|it| body.contains_key(it.json_name));
+        let paths: Vec<String> = given.map(|field| field.name.to_owned()).collect();
+        if paths.is_empty() {
+            let keys: Vec<&str> = fields.iter().map(|field| field.json_name).collect();
+            let remedy = format!("set at least one of {}", keys.join(", "));
+            problems.add(
+                first.json_name,
+                "is required unless another key is set",
+                remedy,
+            );
+        }
+        mask.wrap(&prost_types::FieldMask { paths }.encode_to_vec(), out);
+    }
+
     /// Encodes a body that consists of `fields` of the request message.
     fn encode_fields(
         &self,
@@ -130,10 +159,6 @@ impl Input {
             let in_query = self.query.iter().find(|it| it.0 == key).map(|it| &it.1);
             let in_body = fields.iter().any(|it| is_field(it));
             let (message, remedy) = match (object.get(key), in_path.or(in_query)) {
-                // Such a request has no field mask.
-                (None, _) if in_body && operation.route.verb == Verb::Patch => {
-                    ("is required", "use null to restore the default")
-                }
                 (None, _) => continue,
                 _ if in_body => continue,
                 (Some(given), Some(in_url)) if given == in_url => continue,

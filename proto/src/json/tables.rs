@@ -253,8 +253,10 @@ impl Tables {
     fn accept_response(&mut self, request: Message, resource: Message) {
         let mut fields = self.messages[request.0].fields.iter();
         if fields.all(|field| field.message() != Some(resource)) {
-            let ignored = self.messages[resource.0].ignored.clone();
-            self.messages[request.0].ignored.extend(ignored);
+            let mut ignored = self.messages[resource.0].ignored.clone();
+            let request = &mut self.messages[request.0];
+            ignored.retain(|key| request.fields.iter().all(|field| field.json_name != *key));
+            request.ignored.extend(ignored);
         }
     }
 

@@ -247,7 +247,7 @@ fn unknown_enum_numbers_and_non_finite_numbers_are_omitted() {
 fn a_hook_changes_the_messages_in_a_list_that_is_written_separately() {
     let hooks = [Hook {
         message: message("Region"),
-        replaces: &["display_name", "agents_connected", "agents_lost"],
+        replaces: &["display_name", "agents_connected", "agents_lost", "private"],
         write: |region, members| {
             members.object("agents", |agents| {
                 agents.boolean("any", region.varint(3) > 0)

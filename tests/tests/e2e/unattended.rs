@@ -364,17 +364,17 @@ fn an_unreadable_system_context_suggests_sudo() {
             list(&[]),
             list(&["--context", "/var/lib/vigilmon/context.toml"]),
         ];
-        let complete = list(&["--endpoint", "x", "--token", "x", "--project", "other"]);
+        let complete = list(&["--endpoint", "x", "--token", "x"]);
         set_mode(0o700).unwrap();
         for error in errors {
             assert_contains(&error, &["/var/lib/vigilmon/context.toml", "sudo"]);
         }
-        assert_contains(&complete, &["project `other` does not exist"]);
+        assert_contains(&complete, &["endpoint `x`"]);
     }
 
     fs::create_dir(path("vigilmon-data")).unwrap();
-    fs::write(path("vigilmon-data/context.toml"), "project = \"own\"").unwrap();
-    assert_contains(&list(&[]), &["project `own` does not exist"]);
+    fs::write(path("vigilmon-data/context.toml"), "endpoint = \"own\"").unwrap();
+    assert_contains(&list(&[]), &["no token specified"]);
 }
 
 #[test]

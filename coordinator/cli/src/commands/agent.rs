@@ -76,7 +76,10 @@ pub(crate) async fn run(
     match command {
         AgentCommand::List(args) => {
             let region = args.region.clone().unwrap_or_default();
-            let request = v1::ListAgentsRequest { region };
+            let request = v1::ListAgentsRequest {
+                project: client.project.clone(),
+                region,
+            };
             let agents = client
                 .fleet()
                 .list_agents(request)
@@ -99,6 +102,7 @@ pub(crate) async fn run(
         }
         AgentCommand::Show(Named { name }) => {
             let request = v1::GetAgentRequest {
+                project: client.project.clone(),
                 r#ref: name.clone(),
             };
             let agent = client.fleet().get_agent(request).await?.into_inner();
@@ -110,6 +114,7 @@ pub(crate) async fn run(
         }
         AgentCommand::Revoke(Named { name }) => {
             let request = v1::RevokeAgentRequest {
+                project: client.project.clone(),
                 r#ref: name.clone(),
             };
             let agent = client.fleet().revoke_agent(request).await?.into_inner();
@@ -127,7 +132,9 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
     match command {
         TokenCommand::Add(args) => token_add::run(args, client, format).await,
         TokenCommand::List => {
-            let request = v1::ListAgentTokensRequest {};
+            let request = v1::ListAgentTokensRequest {
+                project: client.project.clone(),
+            };
             let tokens = client
                 .fleet()
                 .list_agent_tokens(request)
@@ -143,7 +150,10 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
             Ok(exit::DONE)
         }
         TokenCommand::Revoke(TokenId { id }) => {
-            let request = v1::RevokeAgentTokenRequest { r#ref: id.clone() };
+            let request = v1::RevokeAgentTokenRequest {
+                project: client.project.clone(),
+                r#ref: id.clone(),
+            };
             let token = client
                 .fleet()
                 .revoke_agent_token(request)
@@ -162,7 +172,9 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
 
 /// Points out that revoking an agent leaves its token valid.
 async fn note_valid_token(agent: &v1::Agent, client: &Client) {
-    let request = v1::ListAgentTokensRequest {};
+    let request = v1::ListAgentTokensRequest {
+        project: client.project.clone(),
+    };
     // The agent is already revoked, so a failure here must not fail the command.
     let Ok(response) = client.fleet().list_agent_tokens(request).await else {
         return;

@@ -34,6 +34,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
         .map(|since| vigilmon_proto::convert::timestamp(since.time(&TimeZone::UTC)));
     let part = pages::up_to(wanted, String::new(), async |wanted, page_token| {
         let request = v1::ListAuditEntriesRequest {
+            project: client.project.clone(),
             since,
             page_size: pages::size(wanted),
             page_token,

@@ -99,7 +99,9 @@ pub(crate) async fn run(
 ) -> Result<u8, Failure> {
     match command {
         RegionCommand::List => {
-            let request = v1::ListRegionsRequest {};
+            let request = v1::ListRegionsRequest {
+                project: client.project.clone(),
+            };
             let regions = client
                 .fleet()
                 .list_regions(request)
@@ -119,20 +121,33 @@ pub(crate) async fn run(
         }
         RegionCommand::Add(AddArgs { name, display_name }) => {
             let (id, display_name) = (name.clone(), display_name.clone());
-            let request = v1::CreateRegionRequest { id, display_name };
+            let request = v1::CreateRegionRequest {
+                project: client.project.clone(),
+                private: false,
+                id,
+                display_name,
+            };
             let made = client.fleet().create_region(request).await?.into_inner();
             let text = format!("added {}, shown as {}", made.id, made.display_name);
             Ok(done(format, &text, &to_json(&made)))
         }
         RegionCommand::Set(SetArgs { name, display_name }) => {
             let (id, display_name) = (name.clone(), display_name.clone());
-            let request = v1::UpdateRegionRequest { id, display_name };
+            let request = v1::UpdateRegionRequest {
+                project: client.project.clone(),
+                id,
+                display_name,
+                ..Default::default()
+            };
             let region = client.fleet().update_region(request).await?.into_inner();
             let text = format!("{} is shown as {}", region.id, region.display_name);
             Ok(done(format, &text, &to_json(&region)))
         }
         RegionCommand::Remove(Id { name }) => {
-            let request = v1::DeleteRegionRequest { id: name.clone() };
+            let request = v1::DeleteRegionRequest {
+                project: client.project.clone(),
+                id: name.clone(),
+            };
             client.fleet().delete_region(request).await?;
             let value = json!({ "region": name, "removed": true });
             Ok(done(format, &format!("removed {name}"), &value))

@@ -75,7 +75,9 @@ pub(crate) async fn run(
     match command {
         TokenCommand::Add(args) => add(args, client, format).await,
         TokenCommand::List => {
-            let request = v1::ListTokensRequest {};
+            let request = v1::ListTokensRequest {
+                project: client.project.clone(),
+            };
             let answer = client.tokens().list_tokens(request).await?;
             let tokens = answer.into_inner().tokens;
             match format {
@@ -91,6 +93,7 @@ pub(crate) async fn run(
         }
         TokenCommand::Revoke(Named { name }) => {
             let request = v1::RevokeTokenRequest {
+                project: client.project.clone(),
                 r#ref: name.clone(),
             };
             let token = client.tokens().revoke_token(request).await?.into_inner();
@@ -107,6 +110,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         Role::Viewer => v1::Role::Viewer,
     };
     let request = v1::CreateTokenRequest {
+        project: client.project.clone(),
         role: role.into(),
         label: args.label.clone(),
         ttl: args.ttl.map(vigilmon_proto::convert::duration),

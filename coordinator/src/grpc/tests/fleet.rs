@@ -27,7 +27,9 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
     assert_eq!(all.agents[0].id, agent.id.to_string());
     assert_eq!(all.agents[0].state(), v1::AgentState::Connected);
     let regions = fleet
-        .list_regions(v1::ListRegionsRequest {})
+        .list_regions(v1::ListRegionsRequest {
+            project: String::new(),
+        })
         .await
         .unwrap()
         .into_inner()
@@ -53,6 +55,7 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
     assert!(scene.engine.agent_token(&made.secret).is_some());
     let id = made.token.unwrap().id;
     let revoke = |reference: &str| v1::RevokeAgentTokenRequest {
+        project: String::new(),
         r#ref: reference.to_owned(),
     };
     let revoked = fleet
@@ -83,9 +86,11 @@ async fn where_several_agents_may_be_meant_their_ids_are_named_and_nothing_is_do
     let ids = agents.each_ref().map(|agent| agent.id.to_string());
     let mut fleet = FleetServiceClient::new(scene.authorized());
     let get = |text: &str| v1::GetAgentRequest {
+        project: String::new(),
         r#ref: text.to_owned(),
     };
     let revoke = |text: &str| v1::RevokeAgentRequest {
+        project: String::new(),
         r#ref: text.to_owned(),
     };
     let asked = fleet.get_agent(get("us-east-1")).await.unwrap_err();
@@ -178,6 +183,7 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
     }
 
     let revoke = v1::RevokeAgentTokenRequest {
+        project: String::new(),
         r#ref: token.id.to_string(),
     };
     let mut fleet = FleetServiceClient::new(scene.authorized());

@@ -33,7 +33,10 @@ async fn a_region_exports_every_agent_state_from_its_creation() {
     assert_eq!(agents(&scene).await, [0, 1, 0]);
 
     let r#ref = agent.id.to_string();
-    let revoke = v1::RevokeAgentRequest { r#ref };
+    let revoke = v1::RevokeAgentRequest {
+        project: String::new(),
+        r#ref,
+    };
     fleet.revoke_agent(revoke).await.unwrap();
     assert_eq!(agents(&scene).await, [0, 0, 1]);
     scene.stop().await;

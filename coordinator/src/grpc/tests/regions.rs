@@ -94,21 +94,35 @@ async fn revoking_the_last_agent_of_a_region_warns_about_its_monitors() {
     add(&scene, "api", spec(&[])).await;
     let mut fleet = FleetServiceClient::new(scene.authorized());
     let spare = v1::RevokeAgentTokenRequest {
+        project: String::new(),
         r#ref: add_token(&scene, "a").await.id,
     };
     let revoked = fleet.revoke_agent_token(spare).await.unwrap().into_inner();
     assert_eq!(revoked.warning, "");
 
     let r#ref = a.id.to_string();
-    let revoked = fleet.revoke_agent(v1::RevokeAgentRequest { r#ref }).await;
+    let revoked = fleet
+        .revoke_agent(v1::RevokeAgentRequest {
+            project: String::new(),
+            r#ref,
+        })
+        .await;
     let warning = revoked.unwrap().into_inner().warning;
     let expected = "a has no agent but is assigned to 1 monitor; start";
     assert!(warning.starts_with(expected), "{warning}");
 
     let r#ref = b.id.to_string();
-    let agent = fleet.get_agent(v1::GetAgentRequest { r#ref }).await;
+    let agent = fleet
+        .get_agent(v1::GetAgentRequest {
+            project: String::new(),
+            r#ref,
+        })
+        .await;
     let r#ref = agent.unwrap().into_inner().token;
-    let revoked = fleet.revoke_agent_token(v1::RevokeAgentTokenRequest { r#ref });
+    let revoked = fleet.revoke_agent_token(v1::RevokeAgentTokenRequest {
+        project: String::new(),
+        r#ref,
+    });
     let warning = revoked.await.unwrap().into_inner().warning;
     assert!(warning.contains("api cannot reach a quorum"), "{warning}");
     scene.stop().await;

@@ -153,6 +153,8 @@ async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() 
 async fn validators_report_every_invalid_field() {
     let scene = Scene::start().await;
     let region = v1::CreateRegionRequest {
+        project: String::new(),
+        private: false,
         id: "Not Valid".to_owned(),
         display_name: "x".repeat(500),
     };

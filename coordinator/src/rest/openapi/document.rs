@@ -210,7 +210,7 @@ fn body_schema(operation: &Operation, schemas: &mut Schemas) -> Option<Value> {
             let mut schema = object(fields.iter().copied(), direction, operation, schemas);
             schema["description"] = "The request body.".into();
             if direction == Direction::Patch {
-                schema["required"] = fields.iter().map(|field| field.json_name).collect();
+                schema["minProperties"] = 1.into();
             }
             let name = format!("{}Request", capitalized(id));
             Some(register(schemas, &name, schema))
@@ -370,7 +370,7 @@ mod tests {
         let parameters = document["paths"]["/monitors/{ref}/incidents"]["get"].to_string();
         assert!(parameters.contains("Defaults to 30.") && !parameters.contains("all incidents"));
         let region = &document["components"]["schemas"]["UpdateRegionRequest"];
-        assert_eq!(region["required"], json!(["display_name"]));
+        assert_eq!(region["minProperties"], 1);
     }
 
     #[test]

@@ -47,9 +47,14 @@ pub(super) async fn run(
     format: Format,
 ) -> Result<u8, Failure> {
     let mut fleet = client.fleet();
-    let known = fleet.list_regions(v1::ListRegionsRequest {}).await?;
+    let known = fleet
+        .list_regions(v1::ListRegionsRequest {
+            project: client.project.clone(),
+        })
+        .await?;
     let known = known.into_inner().regions;
     let request = v1::CreateAgentTokenRequest {
+        project: client.project.clone(),
         region: args.region.clone(),
         label: args.label.clone(),
         ttl: args.ttl.map(vigilmon_proto::convert::duration),
@@ -63,7 +68,10 @@ pub(super) async fn run(
     let (token, join) = (created.token.unwrap_or_default(), created.join_token);
     // An older coordinator ignores the request fields that it does not know.
     if (args.join && join.is_none()) || (args.name.is_some() && token.agent_name.is_empty()) {
-        let request = v1::RevokeAgentTokenRequest { r#ref: token.id };
+        let request = v1::RevokeAgentTokenRequest {
+            project: client.project.clone(),
+            r#ref: token.id,
+        };
         fleet.revoke_agent_token(request).await?;
         return Err(Failure::new(
             exit::FAILED,
