@@ -13,12 +13,20 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 
+/// How an untrusted project can check a target that is not public.
+pub const PUBLIC_ONLY_REMEDY: &str = "an untrusted project can reach only public addresses from \
+    shared regions; use a public address, or select only the project's own regions";
+
+/// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`).
+const LOCAL_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "home.arpa", "internal"];
+
 /// Which addresses may be reached.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressPolicy {
     allow: Vec<IpNet>,
     /// What must hold as well.
     also: Vec<Vec<IpNet>>,
+    public_only: bool,
 }
 
 /// Why an address is not simply public.
@@ -95,6 +103,17 @@ pub fn parse_networks(entry: &str) -> Option<Vec<IpNet>> {
     Some(vec![network])
 }
 
+/// Whether a hostname cannot exist in the public DNS: it is a single label, or in a local domain.
+#[must_use]
+pub fn is_local_name(host: &str) -> bool {
+    let host = host.trim_end_matches('.').to_ascii_lowercase();
+    let is_below = |domain: &&str| {
+        let prefix = host.strip_suffix(domain);
+        prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+    };
+    !host.contains('.') || LOCAL_DOMAINS.iter().any(is_below)
+}
+
 impl AddressClass {
     /// The class as a sentence names it.
     #[must_use]
@@ -136,6 +155,33 @@ impl AddressPolicy {
         Self {
             allow,
             also: Vec::new(),
+            public_only: false,
+        }
+    }
+
+    /// The policy for untrusted projects: public addresses, whatever else is allowed.
+    #[must_use]
+    pub const fn public_only() -> Self {
+        Self {
+            allow: Vec::new(),
+            also: Vec::new(),
+            public_only: true,
+        }
+    }
+
+    /// Whether this is the policy for untrusted projects. Errors must then reveal nothing about the
+    /// operator's network, such as the address of a hostname.
+    #[must_use]
+    pub const fn is_public_only(&self) -> bool {
+        self.public_only
+    }
+
+    /// How to check a target that this policy denies.
+    #[must_use]
+    pub fn remedy(&self, denied: &Denied) -> String {
+        match self.public_only {
+            true => PUBLIC_ONLY_REMEDY.to_owned(),
+            false => denied.remedy(),
         }
     }
 
@@ -174,6 +220,7 @@ impl AddressPolicy {
     pub fn and(mut self, other: Self) -> Self {
         self.also.push(other.allow);
         self.also.extend(other.also);
+        self.public_only |= other.public_only;
         self
     }
 
@@ -193,7 +240,7 @@ impl AddressPolicy {
             return Ok(());
         };
         let mut layers = std::iter::once(&self.allow).chain(&self.also);
-        if layers.all(|allow| allow.iter().any(|net| opens(*net, ip, class))) {
+        if !self.public_only && layers.all(|allow| allow.iter().any(|net| opens(*net, ip, class))) {
             Ok(())
         } else {
             Err(Denied { ip, class })
@@ -254,8 +301,8 @@ fn inner(ip: IpAddr) -> IpAddr {
         (0x2002, high, low, _, _, _) => v4(high, low),
         // the deprecated compatible form, but not `::` and `::1`
         (0, 0, 0, 0, 0, 0) if g != 0 => v4(g, h),
-        // ISATAP
-        (_, _, _, _, 0 | 0x0200, 0x5efe) => v4(g, h),
+        // ISATAP. Packets are routed by the prefix, so a public IPv4 address must not hide it.
+        (_, _, _, _, 0 | 0x0200, 0x5efe) if AddressClass::of(v4(g, h)).is_some() => v4(g, h),
         _ => ip,
     }
 }

@@ -150,6 +150,12 @@ pub fn spec_hash(meaning: Meaning, interval: Duration, timeout: Duration, place:
     first_u64(&digest)
 }
 
+/// The hash of an assignment that is restricted to public addresses, given its [`spec_hash`].
+#[must_use]
+pub(crate) fn public_only_hash(spec_hash: u64) -> u64 {
+    first_u64(&Hash::of("public only").number(spec_hash).end())
+}
+
 /// The digest of an assignment: XOR over its monitors of `h(monitor id ‖ spec hash)`, so that a
 /// change costs as much as itself and the order does not matter.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]

@@ -106,6 +106,41 @@ fn a_wide_range_opens_neither_metadata_nor_link_local() {
 }
 
 #[test]
+fn no_allowed_network_opens_the_public_only_policy() {
+    let everything = || policy(&["0.0.0.0/0", "::/0"]);
+    for policy in [
+        everything().and(AddressPolicy::public_only()),
+        AddressPolicy::public_only().and(everything()),
+        AddressPolicy::public_only().with(everything().allow),
+    ] {
+        assert!(policy.is_public_only());
+        assert_eq!(policy.check(ip("1.1.1.1")), Ok(()));
+        for address in [
+            "127.0.0.1",
+            "10.0.0.1",
+            "::ffff:10.0.0.1",
+            "64:ff9b::10.0.0.1",
+            "2002:a00:1::",
+            "fd00::1",
+            "fd00::5efe:1.1.1.1",
+        ] {
+            let denied = policy.check(ip(address)).expect_err(address);
+            assert_eq!(policy.remedy(&denied), PUBLIC_ONLY_REMEDY);
+        }
+    }
+}
+
+#[test]
+fn single_labels_and_reserved_domains_are_local_names() {
+    for name in ["db", "db.", "a.LOCALHOST.", "db.internal", "home.arpa"] {
+        assert!(is_local_name(name), "{name}");
+    }
+    for name in ["example.com", "local.example.com.", "example.notlocal"] {
+        assert!(!is_local_name(name), "{name}");
+    }
+}
+
+#[test]
 fn two_policies_together_only_tighten() {
     let both = policy(&["10.0.0.0/8", "127.0.0.0/8"]).and(policy(&["10.0.0.0/8"]));
     assert_eq!(both.check(ip("10.1.1.1")), Ok(()));

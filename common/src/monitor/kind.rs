@@ -48,7 +48,11 @@ pub const CAPABILITIES: &[&str] = &[
     ping::CAPABILITY,
     "dns",
     "grpc",
+    PUBLIC_ONLY,
 ];
+
+/// The capability to restrict a check to public addresses, for monitors of untrusted projects.
+pub const PUBLIC_ONLY: &str = "public_only";
 
 /// What is done to check a monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -146,8 +150,20 @@ impl Kind {
     /// The first capability that a check of this kind needs and that is not among these.
     #[must_use]
     pub fn lacks<T: AsRef<str>>(&self, capabilities: &[T]) -> Option<&'static str> {
+        self.missing_capability(false, capabilities)
+    }
+
+    /// Like [`Self::lacks`], for a check that may be restricted to public addresses.
+    #[must_use]
+    pub fn missing_capability<T: AsRef<str>>(
+        &self,
+        public_only: bool,
+        capabilities: &[T],
+    ) -> Option<&'static str> {
         let is_known = |word: &str| capabilities.iter().any(|known| known.as_ref() == word);
-        self.needs().into_iter().find(|word| !is_known(word))
+        let restriction = public_only.then_some(PUBLIC_ONLY);
+        let mut needs = restriction.into_iter().chain(self.needs());
+        needs.find(|word| !is_known(word))
     }
 }
 
@@ -158,6 +174,9 @@ pub fn lacking(capability: &str) -> String {
         ping::CAPABILITY => "the agents in this region cannot send ICMP pings; allow pings with \
              net.ipv4.ping_group_range or CAP_NET_RAW and restart the agents, or upgrade them if \
              they are too old"
+            .to_owned(),
+        PUBLIC_ONLY => "the agents in this region are too old to run checks for untrusted \
+             projects; an operator must upgrade them"
             .to_owned(),
         _ => format!("the agents in this region are too old to support {capability}; upgrade them"),
     }
@@ -242,6 +261,14 @@ mod tests {
         http.connect_to = Some("192.0.2.1".parse().unwrap());
         assert_eq!(kind(&http).lacks(&["http"]), Some("http.connect_to"));
         assert_eq!(kind(&http).lacks(CAPABILITIES), None);
+    }
+
+    #[test]
+    fn a_public_only_check_needs_an_agent_that_enforces_it() {
+        let http = HttpSpec::to("https://example.com/".parse().unwrap());
+        let kind = Kind::Http(Box::new(http));
+        assert_eq!(kind.missing_capability(true, &["http"]), Some(PUBLIC_ONLY));
+        assert_eq!(kind.missing_capability(true, CAPABILITIES), None);
     }
 
     #[test]

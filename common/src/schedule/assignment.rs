@@ -19,6 +19,8 @@ pub struct CheckSpec {
     pub kind: Kind,
     /// The bound of the whole check, redirects included.
     pub timeout: Duration,
+    /// Whether only public addresses may be reached, whatever the agent's own policy allows.
+    pub public_only: bool,
 }
 
 /// One monitor as one agent has to check it.
@@ -64,7 +66,18 @@ impl Assignment {
             check: Arc::new(CheckSpec {
                 kind: spec.kind.clone(),
                 timeout: spec.timeout,
+                public_only: false,
             }),
         })
+    }
+
+    /// Restricts the check to public addresses. The hash changes, so that agents receive the change.
+    #[must_use]
+    pub fn public_only(mut self) -> Self {
+        if !self.check.public_only {
+            Arc::make_mut(&mut self.check).public_only = true;
+            self.spec_hash = identity::public_only_hash(self.spec_hash);
+        }
+        self
     }
 }

@@ -116,7 +116,10 @@ pub(super) async fn addresses(
             let left = deadline.saturating_duration_since(clock::by_timers());
             // Clearly before the check ends: who is to blame for a silent lookup, only the lookup knows.
             let within = left - left / 10;
-            let found = checker.resolver.resolve(name, family, within).await;
+            let found = match checker.addresses.is_public_only() {
+                true => Box::pin(checker.resolver.resolve_public(name, family, within)).await,
+                false => checker.resolver.resolve(name, family, within).await,
+            };
             trace.leave();
             return found;
         }
@@ -146,7 +149,7 @@ pub(super) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<
     match first_denied {
         Some(denied) if allowed.is_empty() => {
             let text = format!("{denied}, which this agent is not allowed to connect to");
-            Err(Failure::ours(ReasonCode::AddressDenied, text).with_hint(denied.remedy()))
+            Err(Failure::ours(ReasonCode::AddressDenied, text).with_hint(policy.remedy(&denied)))
         }
         _ if allowed.is_empty() => {
             Err(Failure::down(ReasonCode::DnsFailure, "no IP address found"))

@@ -17,7 +17,9 @@ use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UdpSocket;
 use vigilmon_common::monitor::DnsSpec;
-use vigilmon_common::monitor::dns::{Answered, Data, Rcode, Transport};
+use vigilmon_common::monitor::dns::{
+    Answered, Data, Rcode, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport,
+};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_runtime::clock::{self, Stopwatch};
 use vigilmon_runtime::random;
@@ -73,6 +75,10 @@ async fn ask(checker: &Checker, spec: &DnsSpec, trace: &mut Trace) -> Result<Ans
         Some(server) => {
             connect::permitted(vec![server.ip()], &checker.addresses)?;
             server
+        }
+        None if checker.addresses.is_public_only() => {
+            let failure = Failure::ours(ReasonCode::AddressDenied, SERVER_REQUIRED);
+            return Err(failure.with_hint(SERVER_REQUIRED_REMEDY));
         }
         None => checker.resolver.server(spec.options.ip).await?,
     };

@@ -52,6 +52,7 @@ mod text;
 mod tls;
 mod trace;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
@@ -79,13 +80,13 @@ pub struct Options {
 
 /// Makes checks. Built once; holds the trusted authorities, the resolver, the policy and the sockets for
 /// pings, and nothing about any target.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Checker {
     addresses: AddressPolicy,
-    resolver: Resolver,
-    tls: Tls,
-    pings: Sockets,
-    user_agent: String,
+    resolver: Arc<Resolver>,
+    tls: Arc<Tls>,
+    pings: Arc<Sockets>,
+    user_agent: Arc<str>,
     bounds: Bounds,
 }
 
@@ -122,24 +123,33 @@ impl Checker {
     pub fn new(options: Options) -> Result<Self, CheckerError> {
         Ok(Self {
             addresses: options.addresses,
-            resolver: Resolver::of_system(),
-            tls: Tls::new(options.extra_roots)?,
-            pings: Sockets::open(),
-            user_agent: user_agent(&options.region),
+            resolver: Arc::new(Resolver::of_system()),
+            tls: Arc::new(Tls::new(options.extra_roots)?),
+            pings: Arc::new(Sockets::open()),
+            user_agent: user_agent(&options.region).into(),
             bounds: Bounds::default(),
         })
+    }
+
+    /// This checker, restricted to public addresses and public names.
+    fn public_only(&self) -> Self {
+        let mut restricted = self.clone();
+        restricted.addresses = restricted.addresses.and(AddressPolicy::public_only());
+        restricted
     }
 }
 
 impl Probe for Checker {
     async fn check(&self, spec: &CheckSpec, timeout: Duration) -> Checked {
+        let restricted = spec.public_only.then(|| Box::new(self.public_only()));
+        let checker = restricted.as_deref().unwrap_or(self);
         match &spec.kind {
-            Kind::Http(http) => http::check(self, http, timeout).await,
-            Kind::Tcp(tcp) => tcp::check(self, tcp, timeout).await,
-            Kind::Tls(tls) => tcp::check_tls(self, tls, timeout).await,
-            Kind::Ping(ping) => ping::check(self, ping, timeout).await,
-            Kind::Dns(dns) => dns::check(self, dns, timeout).await,
-            Kind::Grpc(grpc) => grpc::check(self, grpc, timeout).await,
+            Kind::Http(http) => http::check(checker, http, timeout).await,
+            Kind::Tcp(tcp) => tcp::check(checker, tcp, timeout).await,
+            Kind::Tls(tls) => tcp::check_tls(checker, tls, timeout).await,
+            Kind::Ping(ping) => ping::check(checker, ping, timeout).await,
+            Kind::Dns(dns) => dns::check(checker, dns, timeout).await,
+            Kind::Grpc(grpc) => grpc::check(checker, grpc, timeout).await,
         }
     }
 

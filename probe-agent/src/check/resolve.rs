@@ -8,6 +8,7 @@
 //! so while a name takes long, the resolver is asked for the root as well. One that answers that
 //! is alive.
 
+mod public;
 mod search;
 mod system;
 
@@ -60,12 +61,7 @@ impl Resolver {
         family: IpFamily,
         within: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
-        let name = Name::from_ascii(host).map_err(|_| {
-            Failure::down(
-                ReasonCode::DnsFailure,
-                format!("{host} is not a valid hostname"),
-            )
-        })?;
+        let name = parse_name(host)?;
         let names = self.system.names().await;
         let known = known_hosts(&names, &name, family);
         // A hosts file often names one family of this machine, and a server may listen on the other.
@@ -76,15 +72,26 @@ impl Resolver {
         if !known.is_empty() {
             return Ok(known);
         }
+        self.query(&names, host, &name, family, within).await
+    }
+
+    /// Queries the DNS servers. The search list applies unless `name` is fully qualified.
+    async fn query(
+        &self,
+        names: &Names,
+        host: &str,
+        name: &Name,
+        family: IpFamily,
+        within: Duration,
+    ) -> Result<Vec<IpAddr>, Failure> {
         if !names.has_servers() {
             return Err(no_server("DNS server"));
         }
-        let names = &*names;
         let end = clock::by_timers() + within;
         let mut watch = pin!(watch(names, within));
         let mut alive = None;
         let found = tokio::time::timeout_at(end, async {
-            let mut search = pin!(self.search(names, &name, family, within));
+            let mut search = pin!(self.search(names, name, family, within));
             loop {
                 tokio::select! {
                     found = &mut search => return found,
@@ -161,6 +168,13 @@ impl Resolver {
             }
         }
     }
+}
+
+fn parse_name(host: &str) -> Result<Name, Failure> {
+    Name::from_ascii(host).map_err(|_| {
+        let text = format!("{host} is not a valid hostname");
+        Failure::down(ReasonCode::DnsFailure, text)
+    })
 }
 
 fn known_hosts(names: &Names, name: &Name, family: IpFamily) -> Vec<IpAddr> {

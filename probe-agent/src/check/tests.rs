@@ -12,6 +12,7 @@ mod hops;
 mod lenient;
 mod own_certificates;
 mod plain;
+mod public_only;
 mod secrets;
 mod secure;
 mod secure_ends;

@@ -176,10 +176,15 @@ impl<P: Probe> Runner<P> {
 /// by what they resolve to.
 fn denied(assignment: &Assignment, policy: &AddressPolicy) -> Option<Reject> {
     let ip = assignment.check.kind.address()?;
+    let public_only = AddressPolicy::public_only();
+    let policy = match assignment.check.public_only {
+        true => &public_only,
+        false => policy,
+    };
     let denied = policy.check(ip).err()?;
     Some(Reject {
         monitor: assignment.monitor,
         why: RejectWhy::AddressDenied,
-        text: format!("{denied}; {}", denied.remedy()),
+        text: format!("{denied}; {}", policy.remedy(&denied)),
     })
 }

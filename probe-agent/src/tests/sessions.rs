@@ -58,6 +58,7 @@ fn check(url: &str) -> Arc<CheckSpec> {
     Arc::new(CheckSpec {
         kind: Kind::Http(Box::new(HttpSpec::to(url.parse().unwrap()))),
         timeout: Duration::from_secs(10),
+        public_only: false,
     })
 }
 

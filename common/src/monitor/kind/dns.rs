@@ -35,6 +35,13 @@ pub use record::{Answer, Data, Record};
 /// The port of name servers.
 const PORT: u16 = 53;
 
+/// Why an untrusted project needs `server`: the agent's own resolver knows internal names.
+pub const SERVER_REQUIRED: &str =
+    "an untrusted project cannot query the DNS resolver of a shared region";
+/// The fix for [`SERVER_REQUIRED`].
+pub const SERVER_REQUIRED_REMEDY: &str =
+    "specify a public DNS server with --server, or select only the project's own regions";
+
 /// A question to one name server, and the assertions on its answer.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]

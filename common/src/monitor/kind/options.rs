@@ -346,9 +346,11 @@ pub(super) fn server(
             "remove `ip`, or specify an address of that family",
         );
     }
-    if let Some(denied) = policy.and_then(|policy| policy.check(backend.ip).err()) {
+    if let Some(policy) = policy
+        && let Err(denied) = policy.check(backend.ip)
+    {
         let message = format!("{denied}, which agents are not allowed to connect to");
-        problems.add(field, message, denied.remedy());
+        problems.add(field, message, policy.remedy(&denied));
     }
     Some(backend)
 }
@@ -374,7 +376,7 @@ pub(super) fn check_host(
         .collect();
     if let Some(first) = denied.ok().and_then(|all| all.into_iter().next()) {
         let message = format!("{first}, which agents are not allowed to connect to");
-        problems.add(field, message, first.remedy());
+        problems.add(field, message, policy.remedy(&first));
     }
 }
 

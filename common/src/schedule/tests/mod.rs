@@ -38,6 +38,7 @@ pub(super) fn check(host: &str) -> Arc<CheckSpec> {
     Arc::new(CheckSpec {
         kind: Kind::Http(Box::new(HttpSpec::to(url))),
         timeout: secs(1),
+        public_only: false,
     })
 }
 

@@ -101,6 +101,7 @@ impl Handle {
         let what = Arc::new(CheckSpec {
             kind: spec.kind.clone(),
             timeout: spec.timeout,
+            public_only: false,
         });
         let (rows, receiver) = mpsc::channel(spec.regions.len().max(1));
         let mut nonces = Vec::new();

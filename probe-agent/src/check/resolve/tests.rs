@@ -330,7 +330,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
         )
     };
     let checker = Checker {
-        resolver: Resolver::of(source, OTHER_FAMILY),
+        resolver: Resolver::of(source, OTHER_FAMILY).into(),
         ..support::checker()
     };
     let spec = support::spec("http://api.example.com/", HttpDraft::default());
@@ -600,4 +600,54 @@ async fn the_target_of_a_dangling_cname_is_named() {
         text(&failure),
         "api.example is a CNAME to gone.test, which does not exist"
     );
+}
+
+#[tokio::test]
+async fn a_public_lookup_does_not_reveal_whether_an_internal_name_exists() {
+    let mut failures = Vec::new();
+    let responses: [fn() -> Says; 5] = [
+        || Says::Addresses(vec![ip("10.0.0.7")]),
+        || Says::Addresses(vec![ip("64:ff9b::10.0.0.7")]),
+        || Says::Addresses(Vec::new()),
+        || Says::Code(2),
+        || Says::Code(3),
+    ];
+    for response in responses {
+        let resolver = name_server(move |_, _| response());
+        let found = resolver.resolve_public("db.example.com", IpFamily::Any, WITHIN);
+        failures.push(found.await.unwrap_err());
+    }
+    failures.dedup();
+    let [failure] = &failures[..] else {
+        panic!("{failures:?}");
+    };
+    let Outcome::Down(reason) = &failure.outcome else {
+        panic!("{failure:?}");
+    };
+    assert_eq!(
+        reason.text,
+        "db.example.com does not resolve to a public address"
+    );
+}
+
+#[tokio::test]
+async fn a_public_lookup_ignores_the_hosts_file_the_search_list_and_private_addresses() {
+    let address = server(|name, _| match name {
+        "apiprodcorpexample" => Says::Addresses(vec![ip("1.1.1.1")]),
+        "mixedexample" => Says::Addresses(vec![ip("10.0.0.7"), ip("1.1.1.1")]),
+        _ => Says::Code(3),
+    });
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("hosts"), "1.1.1.1 listed.example\n").unwrap();
+    let conf = "nameserver 127.0.0.1\nsearch corp.example\n";
+    let source = source(folder.path(), conf, address.port(), ANSWERED);
+    let resolver = Resolver::of(source, ANSWERED);
+    for host in ["api.prod", "listed.example"] {
+        let found = resolver.resolve(host, IpFamily::V4, WITHIN).await;
+        assert_eq!(found, Ok(vec![ip("1.1.1.1")]), "{host}");
+        let found = resolver.resolve_public(host, IpFamily::V4, WITHIN).await;
+        assert!(found.is_err(), "{host}");
+    }
+    let found = resolver.resolve_public("mixed.example", IpFamily::V4, WITHIN);
+    assert_eq!(found.await, Ok(vec![ip("1.1.1.1")]));
 }

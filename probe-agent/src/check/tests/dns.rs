@@ -92,7 +92,11 @@ fn spec(draft: DnsDraft, timeout: Duration) -> CheckSpec {
         ..draft
     };
     let kind = KindDraft::from(draft).check(None).unwrap();
-    CheckSpec { kind, timeout }
+    CheckSpec {
+        kind,
+        timeout,
+        public_only: false,
+    }
 }
 
 fn at(server: SocketAddr) -> DnsDraft {
@@ -109,7 +113,7 @@ async fn ask(server: SocketAddr) -> Checked {
 /// A checker whose system names this server and no other.
 fn with_system_server(server: SocketAddr, addresses: AddressPolicy) -> Checker {
     Checker {
-        resolver: resolver_of(server, AMPLE),
+        resolver: resolver_of(server, AMPLE).into(),
         ..checker_of(addresses, Vec::new())
     }
 }

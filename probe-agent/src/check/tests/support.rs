@@ -103,6 +103,7 @@ pub(in crate::check) fn spec_of(kind: impl Into<KindDraft>) -> CheckSpec {
     CheckSpec {
         kind: checked.kind,
         timeout: checked.timeout,
+        public_only: false,
     }
 }
 

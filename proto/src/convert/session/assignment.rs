@@ -130,6 +130,7 @@ fn known_from_wire(
 pub(super) fn check_to_wire(check: &CheckSpec) -> v1::Assignment {
     v1::Assignment {
         timeout_ms: millis(check.timeout),
+        public_only: check.public_only,
         kind: Some(kind_to_wire(&check.kind).into()),
         ..v1::Assignment::default()
     }
@@ -154,7 +155,11 @@ pub(super) fn check_from_wire(wire: &v1::Assignment) -> Result<CheckSpec, (Rejec
         )
     })?;
     match kind.flatten() {
-        Some(kind) => Ok(CheckSpec { kind, timeout }),
+        Some(kind) => Ok(CheckSpec {
+            kind,
+            timeout,
+            public_only: wire.public_only,
+        }),
         None => {
             let text = "this version does not support the check type".to_owned();
             Err((RejectWhy::Unsupported, text))

@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use super::{Answer, ConnectTo, DnsSpec, PORT, Rcode, Record};
+use super::{
+    Answer, ConnectTo, DnsSpec, PORT, Rcode, Record, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY,
+};
 use crate::address::AddressPolicy;
 use crate::monitor::draft::bounds::cut;
 use crate::monitor::kind::address::HostName;
@@ -46,6 +48,10 @@ impl DnsDraft {
         let remedy =
             "specify an IP address with an optional port (default: 53), such as 192.0.2.53:5353";
         let server = self.server.as_deref();
+        if options::named(server).is_none() && addresses.is_some_and(AddressPolicy::is_public_only)
+        {
+            problems.add("server", SERVER_REQUIRED, SERVER_REQUIRED_REMEDY);
+        }
         let server = options::server(
             "server",
             remedy,

@@ -261,3 +261,15 @@ fn an_address_of_the_other_family_names_its_record_type() {
         assert!(said.ends_with(remedy), "{said}");
     }
 }
+
+#[test]
+fn an_untrusted_project_needs_a_public_server() {
+    let policy = AddressPolicy::public_only();
+    let at = |server: &str| DnsDraft {
+        server: Some(server.to_owned()),
+        ..of("example.com", "A", &[])
+    };
+    assert!(refused(&at(""), Some(&policy)).contains(SERVER_REQUIRED));
+    assert!(refused(&at("10.0.0.53"), Some(&policy)).contains("only public addresses"));
+    assert!(at("1.1.1.1").check(Some(&policy)).is_ok());
+}

@@ -1,0 +1,47 @@
+//! Name resolution for untrusted projects, which must learn nothing about the agent's network.
+//!
+//! The hosts file and the search list do not apply. The agent's DNS servers may still know internal
+//! names, so a name without a public address fails in the same way whether or not it exists.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vigilmon_common::address::{AddressPolicy, PUBLIC_ONLY_REMEDY, is_local_name};
+use vigilmon_common::monitor::http::IpFamily;
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+
+use super::{Resolver, parse_name};
+use crate::check::failure::Failure;
+
+impl Resolver {
+    /// The public addresses of a name; never an empty list.
+    pub(in crate::check) async fn resolve_public(
+        &self,
+        host: &str,
+        family: IpFamily,
+        within: Duration,
+    ) -> Result<Vec<IpAddr>, Failure> {
+        if is_local_name(host) {
+            let text = format!("{host} is not a public hostname");
+            let failure = Failure::ours(ReasonCode::AddressDenied, text);
+            return Err(failure.with_hint(PUBLIC_ONLY_REMEDY));
+        }
+        let mut name = parse_name(host)?;
+        name.set_fqdn(true);
+        let names = self.system.names().await;
+        let mut found = match self.query(&names, host, &name, family, within).await {
+            Ok(found) => found,
+            Err(failure) if matches!(failure.outcome, Outcome::Down(_)) => Vec::new(),
+            Err(failure) => return Err(failure),
+        };
+        found.retain(|ip| AddressPolicy::public_only().check(*ip).is_ok());
+        if found.is_empty() {
+            // Down rather than inconclusive, or an expired domain would never cause an alert.
+            let text = format!("{host} does not resolve to a public address");
+            let hint = "check the domain's DNS records and DNS servers; to check a private \
+                address, select only the project's own regions";
+            return Err(Failure::down(ReasonCode::DnsFailure, text).with_hint(hint));
+        }
+        Ok(found)
+    }
+}

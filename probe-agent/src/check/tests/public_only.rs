@@ -1,0 +1,88 @@
+//! Checks of untrusted projects, on an agent that allows loopback addresses.
+
+use std::io::ErrorKind;
+use std::net::{TcpListener, UdpSocket};
+
+use vigilmon_common::address::PUBLIC_ONLY_REMEDY;
+use vigilmon_common::monitor::{DnsDraft, GrpcDraft, HttpDraft, PingDraft, TcpDraft, TlsDraft};
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::schedule::CheckSpec;
+
+use super::support::{AMPLE, checker, ours, spec, spec_of};
+use crate::check::Checker;
+use crate::check::resolve::tests::resolver_of;
+use crate::probe::Probe;
+
+#[tokio::test]
+async fn no_check_type_reaches_a_loopback_address_or_the_agents_resolver() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let dns_server = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let (target, dns_address) = (
+        listener.local_addr().unwrap(),
+        dns_server.local_addr().unwrap(),
+    );
+    let checker = Checker {
+        resolver: resolver_of(dns_address, AMPLE).into(),
+        ..checker()
+    };
+    let http = |host: &str| {
+        spec(
+            &format!("http://{host}:{}/", target.port()),
+            HttpDraft::default(),
+        )
+    };
+    let address = || Some(target.to_string());
+    let dns = |server| {
+        spec_of(DnsDraft {
+            name: Some("example.com".to_owned()),
+            server,
+            ..DnsDraft::default()
+        })
+    };
+    let overridden = HttpDraft {
+        connect_to: address(),
+        ..HttpDraft::default()
+    };
+    for spec in [
+        http("127.0.0.1"),
+        http("[::ffff:127.0.0.1]"),
+        http("localhost"),
+        http("db"),
+        spec("http://example.com/", overridden),
+        spec_of(TcpDraft {
+            address: address(),
+            ..TcpDraft::default()
+        }),
+        spec_of(TlsDraft {
+            address: address(),
+            ..TlsDraft::default()
+        }),
+        spec_of(GrpcDraft {
+            address: address(),
+            ..GrpcDraft::default()
+        }),
+        spec_of(PingDraft {
+            host: Some(target.ip().to_string()),
+            ..PingDraft::default()
+        }),
+        dns(Some(dns_address.to_string())),
+        dns(None),
+    ] {
+        let spec = CheckSpec {
+            public_only: true,
+            ..spec
+        };
+        let checked = checker.check(&spec, AMPLE).await;
+        assert_eq!(ours(&checked).0, ReasonCode::AddressDenied, "{spec:?}");
+        let hint = checked.observation.unwrap().hint;
+        assert!(
+            hint == PUBLIC_ONLY_REMEDY || hint.contains("--server"),
+            "{hint}"
+        );
+    }
+    listener.set_nonblocking(true).unwrap();
+    assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
+    dns_server.set_nonblocking(true).unwrap();
+    let query = dns_server.recv(&mut [0; 512]);
+    assert_eq!(query.unwrap_err().kind(), ErrorKind::WouldBlock);
+}
