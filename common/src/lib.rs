@@ -39,6 +39,7 @@ pub mod schedule;
 pub mod server_names;
 pub mod session;
 pub mod shell;
+pub mod sign_in;
 pub mod silence;
 pub mod status_page;
 pub mod storage;

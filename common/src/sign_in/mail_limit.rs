@@ -1,0 +1,86 @@
+//! Limits the sign-up and password reset emails that anonymous visitors can trigger.
+
+use std::time::Duration;
+
+use super::{AddressKey, address_key};
+use crate::time::Time;
+
+/// The number of emails per hour for all addresses together.
+pub const MAILS_PER_HOUR: usize = 100;
+const WINDOW: Duration = Duration::from_hours(1);
+
+/// The emails of the last hour.
+#[derive(Debug, Default)]
+pub struct MailLimit {
+    sent: Vec<(AddressKey, Time)>,
+}
+
+/// The limit that an email would exceed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum MailLimited {
+    /// One email per address and hour.
+    Address,
+    /// [`MAILS_PER_HOUR`].
+    Total,
+}
+
+impl MailLimit {
+    /// Counts an email to a normalized address.
+    ///
+    /// # Errors
+    /// The email must not be sent. It is not counted.
+    pub fn admit(&mut self, address: &str, now: Time) -> Result<(), MailLimited> {
+        self.sent.retain_mut(|(_, at)| {
+            // Setting the clock back must not extend the window.
+            *at = now.min(*at);
+            now.since(*at) < WINDOW
+        });
+        let key = address_key(address);
+        if self.sent.iter().any(|(sent, _)| *sent == key) {
+            return Err(MailLimited::Address);
+        }
+        if self.sent.len() >= MAILS_PER_HOUR {
+            return Err(MailLimited::Total);
+        }
+        self.sent.push((key, now));
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const T: Time = Time::from_secs(1_000_000);
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn an_address_gets_one_email_per_hour() {
+        let mut limit = MailLimit::default();
+        assert_eq!(limit.admit("a", T), Ok(()));
+        assert_eq!(limit.admit("b", T), Ok(()));
+        let early = T + WINDOW - SECOND;
+        assert_eq!(limit.admit("a", early), Err(MailLimited::Address));
+        assert_eq!(limit.admit("a", T + WINDOW), Ok(()));
+    }
+
+    #[test]
+    fn the_total_applies_to_any_period_of_one_hour() {
+        let mut limit = MailLimit::default();
+        assert_eq!(limit.admit("first", T), Ok(()));
+        for n in 1..MAILS_PER_HOUR {
+            assert_eq!(limit.admit(&n.to_string(), T + SECOND), Ok(()));
+        }
+        assert_eq!(limit.admit("a", T + SECOND), Err(MailLimited::Total));
+        assert_eq!(limit.admit("a", T + WINDOW), Ok(()));
+        assert_eq!(limit.admit("b", T + WINDOW), Err(MailLimited::Total));
+    }
+
+    #[test]
+    fn setting_the_clock_back_does_not_extend_the_window() {
+        let mut limit = MailLimit::default();
+        assert_eq!(limit.admit("a", T + 24 * WINDOW), Ok(()));
+        assert_eq!(limit.admit("a", T), Err(MailLimited::Address));
+        assert_eq!(limit.admit("a", T + WINDOW), Ok(()));
+    }
+}
