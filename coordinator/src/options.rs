@@ -153,6 +153,17 @@ pub struct Flags {
     /// PEM file with additional CA certificates to trust for the SMTP server
     #[arg(long, value_name = "FILE", env = "VIGILMON_SMTP_CA_FILE")]
     pub smtp_ca_file: Option<PathBuf>,
+    /// Let anyone create an account and a project on the free plan; requires an SMTP server
+    /// [default: false]
+    #[arg(
+        long,
+        value_name = "true|false",
+        num_args = 0..=1,
+        default_missing_value = "true",
+        value_parser = vigilmon_common::scalar::truth,
+        env = "VIGILMON_SIGN_UP"
+    )]
+    pub sign_up: Option<bool>,
     /// Dead man's switch: a URL to request periodically while alerting works, such as an external
     /// heartbeat's ping URL
     #[arg(
@@ -284,6 +295,8 @@ pub struct Options {
     pub channel_authorities: Authorities,
     /// The mail relay.
     pub smtp: Option<Smtp>,
+    /// Whether self-service sign-up is enabled. If so, `smtp` is set.
+    pub sign_up: bool,
     /// The watcher outside.
     pub alive: Option<Alive>,
     /// How long a flapping monitor must stay up before its incident ends.

@@ -85,7 +85,10 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
     let grpc_files = [&daemon.grpc_tls_cert_file, &daemon.grpc_tls_key_file];
     let grpc_certificate = certificate("grpc", grpc_files, &mut file, &mut problems);
     let reflection = file.truth("grpc.reflection").map(|given| given.value);
+    let problems_before_smtp = problems.as_slice().len();
     let smtp = smtp(daemon, &mut file, &mut problems);
+    let lacks_smtp = smtp.is_none() && problems.as_slice().len() == problems_before_smtp;
+    let sign_up = sign_up(flags, lacks_smtp, &mut file, &mut problems);
     let store = store(flags, &mut file).map_err(|found| problems.extend(found));
     let keys = file.path_under("--keys", &flags.keys, "keys_dir");
     let provision = file.path_under("--provision", &flags.provision, "provision_dir");
@@ -124,6 +127,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
         proxy,
         channel_authorities: channel_authorities.unwrap_or_default(),
         smtp,
+        sign_up,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
         api_rate,
@@ -348,6 +352,22 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
             None
         }
     }
+}
+
+fn sign_up(flags: &Flags, lacks_smtp: bool, file: &mut Settings, problems: &mut Problems) -> bool {
+    let in_file = file.truth("accounts.sign_up");
+    let flag = flags.sign_up.map(|value| Given::flag("--sign-up", value));
+    let Some(Given { value: true, place }) = flag.or(in_file) else {
+        return false;
+    };
+    if lacks_smtp {
+        problems.add(
+            place,
+            "requires an SMTP server to verify email addresses",
+            "also specify --smtp-url and --smtp-from, or disable sign-up",
+        );
+    }
+    true
 }
 
 fn relay_hello(given: Given<String>, problems: &mut Problems) -> Option<Hello> {
