@@ -23,6 +23,7 @@ pub fn wait_for<T>(future: impl Future<Output = T>) -> T {
 }
 
 /// What a server and its test both look at and change.
+#[derive(Default)]
 pub struct Shared<S>(Arc<Mutex<S>>);
 
 impl<S> Shared<S> {

@@ -37,4 +37,5 @@ pub mod slack;
 pub mod target;
 pub mod tls_server;
 pub mod up;
+pub mod visitor;
 pub mod wait;

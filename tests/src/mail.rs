@@ -13,6 +13,7 @@ use crate::process::{Plan, Process};
 use crate::{ports, programs, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(30);
+const DELIVERY_WITHIN: Duration = Duration::from_secs(30);
 /// The name of the file of the authority that signed the certificate.
 const AUTHORITY: &str = "ca.pem";
 
@@ -152,6 +153,29 @@ impl MailServer {
         let messages = self.messages().into_iter();
         let to_them = messages.filter(|mail| mail.to.iter().any(|to| to == address));
         to_them.map(|mail| mail.subject).collect()
+    }
+
+    /// The invitation, sign-up and reset links that one recipient received, in order.
+    #[must_use]
+    pub fn links_to(&self, address: &str) -> Vec<String> {
+        let messages = self.messages().into_iter();
+        let received = messages.filter(|mail| mail.to.iter().any(|to| to == address));
+        let links = received.filter_map(|mail| {
+            let text = mail.text?;
+            let mut words = text.split_whitespace();
+            let link = words.find(|word| word.contains("/account/join/"));
+            link.map(str::to_owned)
+        });
+        links.collect()
+    }
+
+    /// Waits for an element of [`Self::links_to`].
+    #[track_caller]
+    #[must_use]
+    pub fn link_to(&self, address: &str, index: usize) -> String {
+        wait::until("the email with the link arrives", DELIVERY_WITHIN, || {
+            self.links_to(address).into_iter().nth(index)
+        })
     }
 
     /// The file that holds the authority by which its certificate is trusted.

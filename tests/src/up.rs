@@ -71,6 +71,13 @@ impl Options {
         self
     }
 
+    /// With an SMTP server that needs no login.
+    #[must_use]
+    pub fn smtp(self, mail: &crate::mail::MailServer) -> Self {
+        self.env("VIGILMON_SMTP_URL", &mail.url())
+            .env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
+    }
+
     /// With more arguments.
     #[must_use]
     pub fn args(mut self, arguments: &[&str]) -> Self {

@@ -45,6 +45,7 @@ mod agents;
 mod assets;
 mod channels;
 mod check;
+mod cookie;
 mod fields;
 mod form_page;
 mod format;

@@ -4,19 +4,20 @@
 //! links in mails and chats would use it up otherwise.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use askama::Template;
 use axum::Form;
 use axum::extract::{ConnectInfo, Path, Query, State};
-use axum::http::header::{RETRY_AFTER, SET_COOKIE};
+use axum::http::header::RETRY_AFTER;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use serde::Deserialize;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
 
-use super::guard::{cookie_name, cookies, is_cookie_secure, own_path, user};
-use super::{Pages, failed, refused, see_other};
+use super::guard::{cookies, own_path, user};
+use super::{Pages, cookie, failed, refused, see_other};
 use crate::api::access::session::TokenRejected;
 use crate::http::Peer;
 
@@ -131,11 +132,27 @@ pub(super) async fn out(State(pages): State<Pages>, headers: HeaderMap) -> Respo
     for secret in cookies(&headers, &pages.public_url) {
         pages.sessions.sign_out(secret);
     }
-    with_cookie(see_other("/sign-in"), &pages, &headers, "", 0)
+    let response = see_other("/sign-in");
+    cookie::set(
+        response,
+        &pages,
+        &headers,
+        cookie::SESSION,
+        "",
+        Duration::ZERO,
+    )
 }
 
-fn signed_in(pages: &Pages, headers: &HeaderMap, secret: &str, to: &str) -> Response {
-    with_cookie(see_other(to), pages, headers, secret, SESSION_FOR.as_secs())
+/// Sets the session cookie and redirects to a local path.
+pub(super) fn signed_in(pages: &Pages, headers: &HeaderMap, secret: &str, to: &str) -> Response {
+    cookie::set(
+        see_other(to),
+        pages,
+        headers,
+        cookie::SESSION,
+        secret,
+        SESSION_FOR,
+    )
 }
 
 /// Counts a failed sign-in, and responds with the reason unless the peer is rate-limited.
@@ -144,28 +161,6 @@ fn not_signed_in(pages: &Pages, peer: IpAddr, why: impl FnOnce() -> Response) ->
         Ok(()) => why(),
         Err(wait) => too_often(wait),
     }
-}
-
-fn with_cookie(
-    mut response: Response,
-    pages: &Pages,
-    headers: &HeaderMap,
-    secret: &str,
-    seconds: u64,
-) -> Response {
-    let public_url = &pages.public_url;
-    let name = cookie_name(public_url);
-    // Lax: a link in a message must find the session.
-    let path = pages.base.link("/");
-    let mut line =
-        format!("{name}={secret}; Path={path}; HttpOnly; SameSite=Lax; Max-Age={seconds}");
-    if is_cookie_secure(headers, public_url) {
-        line.push_str("; Secure");
-    }
-    if let Ok(line) = HeaderValue::from_str(&line) {
-        response.headers_mut().insert(SET_COOKIE, line);
-    }
-    response
 }
 
 fn form(pages: &Pages, status: StatusCode, to: &str, problem: &str) -> Response {
@@ -195,7 +190,7 @@ fn bad_link(why: LinkRefused) -> Response {
     refused(StatusCode::GONE, title, text, ANOTHER)
 }
 
-fn too_often(wait: std::time::Duration) -> Response {
+fn too_often(wait: Duration) -> Response {
     let mut response = refused(
         StatusCode::TOO_MANY_REQUESTS,
         "Too many attempts",

@@ -1,0 +1,217 @@
+//! A dashboard user without JavaScript: an HTTP client that keeps cookies and submits forms.
+
+use std::collections::BTreeMap;
+
+use http::{HeaderMap, header};
+use reqwest::{Method, Url};
+
+use crate::background::{self, Answer, Shared};
+use crate::mail::MailServer;
+use crate::up::Up;
+
+/// The password of the accounts that this module creates.
+pub const PASSWORD: &str = "canary horse battery";
+const REDIRECTS_MAX: usize = 10;
+
+/// One browser profile. It follows redirects only on request.
+pub struct Visitor {
+    base: String,
+    cookies: Shared<BTreeMap<String, String>>,
+}
+
+/// A response.
+#[derive(Clone, Debug)]
+pub struct Page {
+    /// The requested URL.
+    pub url: Url,
+    /// The status code.
+    pub status: u16,
+    /// The response headers.
+    pub headers: HeaderMap,
+    /// The response body.
+    pub body: String,
+}
+
+impl Page {
+    /// The first value of a response header.
+    #[must_use]
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name).and_then(|value| value.to_str().ok())
+    }
+
+    /// The target of a redirect.
+    #[must_use]
+    pub fn location(&self) -> Option<&str> {
+        self.header("location")
+    }
+
+    /// Asserts the status code.
+    #[track_caller]
+    pub fn expect(self, status: u16) -> Self {
+        assert_eq!(self.status, status, "{}: {}", self.url, self.body);
+        self
+    }
+
+    /// Asserts that the body contains a text.
+    #[track_caller]
+    pub fn shows(self, text: &str) -> Self {
+        let Self { url, body, .. } = &self;
+        assert!(body.contains(text), "{url} lacks `{text}`: {body}");
+        self
+    }
+}
+
+impl Visitor {
+    /// A visitor who is not signed in.
+    #[must_use]
+    pub fn new(up: &Up) -> Self {
+        Self::at(&up.url(""))
+    }
+
+    /// A visitor of the dashboard at this URL, which can include a path.
+    #[must_use]
+    pub fn at(base: &str) -> Self {
+        Self {
+            base: base.trim_end_matches('/').to_owned(),
+            cookies: Shared::default(),
+        }
+    }
+
+    /// Signs in with an API token.
+    #[track_caller]
+    #[must_use]
+    pub fn with_token(up: &Up, token: &str) -> Self {
+        Self::new(up).submit("/sign-in", &[("token", token)])
+    }
+
+    /// Signs in with a link from `vigilmon sign-in`.
+    #[track_caller]
+    #[must_use]
+    pub fn operator(up: &Up) -> Self {
+        let link = up.cli().ok(&["sign-in"]);
+        Self::new(up).submit(link.trim(), &[])
+    }
+
+    /// Creates the first account with [`PASSWORD`], and is signed in to it.
+    #[track_caller]
+    pub fn set_up(up: &Up, email: &str) -> Self {
+        let fields = [("email", email), ("password", PASSWORD)];
+        Self::operator(up).submit("/account/setup", &fields)
+    }
+
+    /// Signs in to an account without TOTP.
+    #[track_caller]
+    pub fn sign_in(up: &Up, email: &str, password: &str) -> Self {
+        Self::new(up).submit("/sign-in", &[("email", email), ("password", password)])
+    }
+
+    /// Uses an invitation or reset link to set [`PASSWORD`], and is signed in.
+    #[track_caller]
+    pub fn join(up: &Up, link: &str) -> Self {
+        Self::new(up).submit(link, &[("password", PASSWORD)])
+    }
+
+    /// Signs up with [`PASSWORD`], and is signed in.
+    #[track_caller]
+    pub fn sign_up(up: &Up, mail: &MailServer, email: &str, project: &str) -> Self {
+        let visitor = Self::new(up);
+        let earlier = mail.links_to(email).len();
+        let requested = visitor.post("/account/sign-up", &[("email", email)]);
+        requested.expect(200);
+        let fields = [("password", PASSWORD), ("project", project)];
+        visitor.submit(&mail.link_to(email, earlier), &fields)
+    }
+
+    /// Requests a path below the base URL, or a full URL.
+    #[track_caller]
+    pub fn get(&self, path: &str) -> Page {
+        let url = self.url(path);
+        let cookies = self.cookie_header();
+        let answer = background::ask(Method::GET, url.as_str(), &[("cookie", &cookies)]);
+        self.receive(url, answer)
+    }
+
+    /// Submits a form from the same origin.
+    #[track_caller]
+    pub fn post(&self, path: &str, fields: &[(&str, &str)]) -> Page {
+        let url = self.url(path);
+        let mut encoded = url.clone();
+        encoded.query_pairs_mut().clear().extend_pairs(fields);
+        let mut headers = HeaderMap::new();
+        for (name, value) in [
+            (header::COOKIE, self.cookie_header().as_str()),
+            (header::ORIGIN, url.origin().ascii_serialization().as_str()),
+            (header::CONTENT_TYPE, "application/x-www-form-urlencoded"),
+        ] {
+            headers.insert(name, value.parse().expect("a valid header value"));
+        }
+        let body = encoded.query().unwrap_or_default();
+        let answer = background::post(url.as_str(), &headers, body.as_bytes());
+        self.receive(url, answer)
+    }
+
+    /// Follows redirects, and returns the final page.
+    #[track_caller]
+    pub fn follow(&self, mut page: Page) -> Page {
+        for _ in 0..REDIRECTS_MAX {
+            let Some(location) = page.location() else {
+                return page;
+            };
+            let next = page.url.join(location).expect("a valid redirect");
+            page = self.get(next.as_str());
+        }
+        panic!("redirect loop at {}", page.url);
+    }
+
+    /// Requests a page and follows redirects.
+    #[track_caller]
+    pub fn open(&self, path: &str) -> Page {
+        self.follow(self.get(path))
+    }
+
+    /// The value of the `Cookie` header that the next request will have.
+    #[must_use]
+    pub fn cookie_header(&self) -> String {
+        let cookies = self.cookies.lock();
+        let pairs = cookies
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"));
+        pairs.collect::<Vec<_>>().join("; ")
+    }
+
+    /// Submits a form that must succeed with a redirect.
+    #[track_caller]
+    fn submit(self, path: &str, fields: &[(&str, &str)]) -> Self {
+        self.post(path, fields).expect(303);
+        self
+    }
+
+    #[track_caller]
+    fn url(&self, path: &str) -> Url {
+        let base = if path.starts_with('/') {
+            self.base.as_str()
+        } else {
+            ""
+        };
+        Url::parse(&format!("{base}{path}")).expect("a path or a URL")
+    }
+
+    #[track_caller]
+    fn receive(&self, url: Url, answer: Option<Answer>) -> Page {
+        let answer = answer.unwrap_or_else(|| panic!("no response from {url}"));
+        for line in answer.headers.get_all(header::SET_COOKIE) {
+            let line = line.to_str().expect("an ASCII cookie");
+            let pair = line.split(';').next().and_then(|pair| pair.split_once('='));
+            match pair.expect("a cookie has a name and a value") {
+                (name, "") => self.cookies.lock().remove(name),
+                (name, value) => self.cookies.lock().insert(name.into(), value.into()),
+            };
+        }
+        Page {
+            url,
+            status: answer.status,
+            headers: answer.headers,
+            body: answer.body,
+        }
+    }
+}
