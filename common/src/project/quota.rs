@@ -1,0 +1,316 @@
+//! Quotas: whether a change fits a project's limits.
+//!
+//! A quota only prevents growth. A project that is over a limit after a downgrade keeps everything
+//! that it has, and can make any change that does not exceed the limit further.
+
+use std::time::Duration;
+
+use super::{Limits, Project};
+use crate::duration;
+use crate::monitor::draft::INTERVAL_DEFAULT;
+use crate::monitor::{MonitorDraft, MonitorSpec};
+use crate::plural::counted;
+use crate::problem::Problems;
+use crate::time::Time;
+
+const DAY: Duration = Duration::from_hours(24);
+const RAISE_LIMIT: &str = "ask an operator to raise the limit";
+
+/// A type of resource whose number is limited.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum Resource {
+    /// Monitors and heartbeats together, including paused ones.
+    Monitors,
+    StatusPages,
+    Channels,
+    Routes,
+    /// Silences and maintenance windows that have not ended.
+    Silences,
+    ApiTokens,
+    AgentTokens,
+    Regions,
+    Agents,
+    /// Members and pending invitations together.
+    Members,
+}
+
+impl Resource {
+    pub const ALL: [Self; 10] = [
+        Self::Monitors,
+        Self::StatusPages,
+        Self::Channels,
+        Self::Routes,
+        Self::Silences,
+        Self::ApiTokens,
+        Self::AgentTokens,
+        Self::Regions,
+        Self::Agents,
+        Self::Members,
+    ];
+
+    /// Its identifier in APIs.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Monitors => "monitors",
+            Self::StatusPages => "status_pages",
+            Self::Channels => "channels",
+            Self::Routes => "routes",
+            Self::Silences => "silences",
+            Self::ApiTokens => "api_tokens",
+            Self::AgentTokens => "agent_tokens",
+            Self::Regions => "regions",
+            Self::Agents => "agents",
+            Self::Members => "members",
+        }
+    }
+
+    /// Its heading in a table.
+    #[must_use]
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Monitors => "Monitors and heartbeats",
+            Self::StatusPages => "Status pages",
+            Self::Channels => "Channels",
+            Self::Routes => "Routes",
+            Self::Silences => "Silences and maintenance windows",
+            Self::ApiTokens => "API tokens",
+            Self::AgentTokens => "Agent tokens",
+            Self::Regions => "Regions",
+            Self::Agents => "Agents",
+            Self::Members => "Members and invitations",
+        }
+    }
+
+    /// The maximum number under these limits, if there is one.
+    #[must_use]
+    pub const fn limit(self, limits: &Limits) -> Option<u32> {
+        match self {
+            Self::Monitors => limits.monitors,
+            Self::StatusPages => limits.status_pages,
+            _ => limits.others,
+        }
+    }
+
+    /// Its singular noun, and how to free up its quota.
+    const fn wording(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Monitors => ("monitor", "remove a monitor or heartbeat"),
+            Self::StatusPages => ("status page", "remove a status page"),
+            Self::Channels => ("channel", "remove a channel"),
+            Self::Routes => ("route", "remove a route"),
+            Self::Silences => ("silence", "remove a silence or maintenance window"),
+            Self::ApiTokens => ("API token", "revoke an API token"),
+            Self::AgentTokens => ("agent token", "revoke an agent token"),
+            Self::Regions => ("region", "remove a region"),
+            Self::Agents => ("agent", "revoke unused agents or their tokens"),
+            Self::Members => ("member", "remove a member or an invitation"),
+        }
+    }
+}
+
+/// How much of a limit is in use.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Quota {
+    pub used: u32,
+    /// `None` means no limit.
+    pub limit: Option<u32>,
+}
+
+impl Quota {
+    /// Whether more is in use than the limit allows, which can happen after a downgrade.
+    #[must_use]
+    pub fn is_exceeded(self) -> bool {
+        self.limit.is_some_and(|limit| self.used > limit)
+    }
+}
+
+/// A project's use of all its quotas.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Usage {
+    /// In the order of [`Resource::ALL`].
+    pub resources: Vec<(Resource, Quota)>,
+    /// The emails of the current UTC day. `None` for `default`, whose emails are not counted.
+    pub emails: Option<Quota>,
+}
+
+impl Usage {
+    #[must_use]
+    pub fn of(&self, resource: Resource) -> Quota {
+        let found = self.resources.iter().find(|(one, _)| *one == resource);
+        found.map(|(_, quota)| *quota).unwrap_or_default()
+    }
+}
+
+/// A change would exceed a quota.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("{message}; {hint}")]
+pub struct QuotaExceeded {
+    /// The project, its plan and the limit.
+    pub message: String,
+    /// The fix.
+    pub hint: String,
+}
+
+/// The number of emails that a project sent on one UTC day. Each recipient counts as one email.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct EmailCount {
+    /// The start of the day.
+    pub day: Time,
+    pub sent: u32,
+}
+
+impl EmailCount {
+    /// The count of a project that has never sent an email.
+    pub const NONE: Self = Self {
+        day: Time::EPOCH,
+        sent: 0,
+    };
+
+    /// The number of emails sent on the day of `now`.
+    #[must_use]
+    pub fn today(self, now: Time) -> u32 {
+        if self.day == now.floor(DAY) {
+            self.sent
+        } else {
+            0
+        }
+    }
+
+    /// The count without `emails` that were reserved at `reserved_at` but not sent.
+    #[must_use]
+    pub fn refunded(self, emails: u32, reserved_at: Time) -> Self {
+        let sent = self.sent - emails.min(self.today(reserved_at));
+        Self { sent, ..self }
+    }
+}
+
+impl Project {
+    /// Checks a change of the number of resources from `before` to `after`.
+    ///
+    /// # Errors
+    /// The number grows and ends above the limit.
+    pub fn check_count(
+        &self,
+        resource: Resource,
+        before: usize,
+        after: usize,
+    ) -> Result<(), QuotaExceeded> {
+        let limit = resource.limit(&self.limits());
+        let Some(limit) = limit.filter(|&limit| after > before && after > limit as usize) else {
+            return Ok(());
+        };
+        let (noun, free_up) = resource.wording();
+        let including = match resource {
+            Resource::Monitors => ", including heartbeats",
+            Resource::Members => ", including invitations",
+            _ => "",
+        };
+        let is_custom = resource == Resource::Monitors && self.overrides.monitors.is_some();
+        Err(QuotaExceeded {
+            message: format!(
+                "{} has a limit of {}{including}, and this change would bring it to {after}",
+                self.with_plan(is_custom),
+                counted(limit, noun),
+            ),
+            hint: match before {
+                0 => RAISE_LIMIT.to_owned(),
+                _ => format!("{free_up}, or {RAISE_LIMIT}"),
+            },
+        })
+    }
+
+    /// Adds `emails` to the count of the current day. Either all of them fit or none is counted.
+    ///
+    /// # Errors
+    /// They would exceed the daily limit.
+    pub fn reserve_emails(
+        &self,
+        count: EmailCount,
+        emails: u32,
+        now: Time,
+    ) -> Result<EmailCount, QuotaExceeded> {
+        let before = count.today(now);
+        let sent = before.saturating_add(emails);
+        let Some(limit) = self.limits().mails.filter(|&limit| sent > limit) else {
+            let day = now.floor(DAY);
+            return Ok(EmailCount { day, sent });
+        };
+        let project = self.with_plan(self.overrides.mails.is_some());
+        let allowed = counted(limit, "email");
+        Err(QuotaExceeded {
+            message: match limit.saturating_sub(before) {
+                0 => format!("{project} has reached its limit of {allowed} per day"),
+                left => format!(
+                    "{project} has {left} left of its limit of {allowed} per day, but this email \
+                     has {emails} recipients"
+                ),
+            },
+            hint: format!("wait until 00:00 UTC, or {RAISE_LIMIT}"),
+        })
+    }
+
+    /// The interval of a new monitor that does not specify one.
+    #[must_use]
+    pub fn default_interval(&self) -> Duration {
+        INTERVAL_DEFAULT.max(self.limits().min_every.unwrap_or_default())
+    }
+
+    /// Runs `validate` on a draft with the project's minimum interval applied. `stored` is the
+    /// monitor that the draft replaces, which may keep an interval from before a downgrade.
+    ///
+    /// # Errors
+    /// The problems that `validate` finds, and an interval below the minimum.
+    pub fn check_monitor(
+        &self,
+        draft: &MonitorDraft,
+        stored: Option<&MonitorSpec>,
+        validate: impl FnOnce(&MonitorDraft) -> Result<MonitorSpec, Problems>,
+    ) -> Result<MonitorSpec, Problems> {
+        let Some(minimum) = self.limits().min_every else {
+            return validate(draft);
+        };
+        let current = stored.map(|stored| stored.interval);
+        let with_interval = |every| MonitorDraft {
+            every: Some(every),
+            ..draft.clone()
+        };
+        match draft.every {
+            None => {
+                // A current interval in this range is the default of an earlier plan.
+                let kept = current.filter(|every| (INTERVAL_DEFAULT..minimum).contains(every));
+                validate(&with_interval(kept.unwrap_or(self.default_interval())))
+            }
+            Some(every) if every >= minimum || Some(every) == current => validate(draft),
+            Some(every) => {
+                let (every, least) = (duration::format(every), duration::format(minimum));
+                let stated = minimum_text(minimum);
+                let project = self.with_plan(self.overrides.min_every.is_some());
+                let mut problems = Problems::none();
+                problems.add(
+                    "every",
+                    format!("{every} is too short: {project} has a minimum interval of {stated}"),
+                    format!("use {least} or longer, or ask an operator to lower the minimum"),
+                );
+                problems.extend(validate(&with_interval(minimum)).err().unwrap_or_default());
+                Err(problems)
+            }
+        }
+    }
+
+    fn with_plan(&self, is_custom: bool) -> String {
+        let custom = if is_custom { ", custom limit" } else { "" };
+        format!("project `{}` ({} plan{custom})", self.name, self.plan)
+    }
+}
+
+/// The minimum as the plans state it: `60s` rather than `1m`.
+fn minimum_text(minimum: Duration) -> String {
+    if minimum == Duration::from_mins(1) {
+        return "60s".to_owned();
+    }
+    duration::format(minimum)
+}
+
+#[cfg(test)]
+mod tests;
