@@ -88,8 +88,27 @@ ids! {
     StatusPageId;
     /// A token, of the API or of agents.
     TokenId;
+    /// A project. Never reused, even if its name is.
+    ProjectId;
     /// The store's epoch: new at every restore.
     Epoch;
+}
+
+impl ProjectId {
+    /// The `default` project, which owns all records that were stored without a project.
+    pub const DEFAULT: Self = Self::from_bytes([0; 16]);
+
+    /// Whether this is [`Self::DEFAULT`].
+    #[must_use]
+    pub const fn is_default(self) -> bool {
+        self.0.is_nil()
+    }
+}
+
+impl Default for ProjectId {
+    fn default() -> Self {
+        Self::DEFAULT
+    }
 }
 
 impl Default for Epoch {

@@ -26,6 +26,7 @@ pub mod notify;
 pub mod outcome;
 pub mod plural;
 pub mod problem;
+pub mod project;
 pub mod proxy;
 pub mod public_url;
 pub mod quorum;

@@ -5,6 +5,7 @@
 
 use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::PingToken;
+use vigilmon_common::id::ProjectId;
 use vigilmon_runtime::random;
 
 use crate::secret::SecretKey;
@@ -39,6 +40,7 @@ pub fn project_key(key: &SecretKey) -> (String, PingKeyRecord) {
     let kept = PingKeyRecord {
         digest: digest(&text),
         sealed: key.seal(text.as_bytes()),
+        project: ProjectId::DEFAULT,
     };
     (text, kept)
 }

@@ -123,5 +123,6 @@ pub(super) fn facts_of(monitor: &Monitor) -> MonitorFacts {
         kind: monitor.spec.kind.as_str().to_owned(),
         target: monitor.spec.kind.target(),
         labels: monitor.spec.labels.clone(),
+        project: monitor.project,
     }
 }

@@ -10,6 +10,7 @@
 use std::time::Duration;
 
 use super::system::Cause;
+use crate::id::ProjectId;
 use crate::outcome::ReasonCode;
 use crate::plural::counted;
 use crate::session::agent::PULSES_MISSED;
@@ -150,6 +151,7 @@ pub fn cause(mut skewed: Vec<(String, Skew)>) -> Option<Cause> {
         ),
         affected: skewed.into_iter().map(|(name, _)| name).collect(),
         since,
+        project: ProjectId::DEFAULT,
     })
 }
 

@@ -1,7 +1,7 @@
 //! System incidents: what is wrong with Vigilmon itself. One open at most for each cause; they
 //! open and close by what their cause says, without votes.
 
-use crate::id::Epoch;
+use crate::id::{Epoch, ProjectId};
 use crate::identity::system_incident_id;
 use crate::incident::{
     AFFECTED_MAX, Incident, IncidentLog, Resolution, Scope, Subject, SystemFacts,
@@ -23,13 +23,15 @@ pub struct Cause {
     pub affected: Vec<String>,
     /// Since when it has been so.
     pub since: Time,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 impl Cause {
     /// Tells causes apart: `region_lost:us-east`.
     #[must_use]
     pub fn key(&self) -> String {
-        cause_key(self.code, &self.about)
+        project_key(self.project, self.code, &self.about)
     }
 }
 
@@ -39,11 +41,24 @@ pub fn cause_key(code: ReasonCode, about: &str) -> String {
     format!("{code}:{about}")
 }
 
+/// The key of a cause in one project. For `default`, this is [`cause_key`].
+#[must_use]
+pub fn project_key(project: ProjectId, code: ReasonCode, about: &str) -> String {
+    match project.is_default() {
+        true => cause_key(code, about),
+        false => format!("{project}/{}", cause_key(code, about)),
+    }
+}
+
 /// The cause's key of a system incident.
 #[must_use]
 pub fn key_of(incident: &Incident) -> Option<String> {
     match &incident.subject {
-        Subject::System(facts) => Some(cause_key(incident.reason.code, &facts.about)),
+        Subject::System(facts) => Some(project_key(
+            facts.project,
+            incident.reason.code,
+            &facts.about,
+        )),
         Subject::Monitor(_) => None,
     }
 }
@@ -58,6 +73,7 @@ pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) 
         about: cause.about,
         summary: cause.summary,
         affected,
+        project: cause.project,
     });
     let (scope, severity) = (Scope::System, Severity::Critical);
     let since = cause.since.min(now);
@@ -108,6 +124,7 @@ mod tests {
             summary: "us-east has no agent".to_owned(),
             affected: (0..80).map(|n| format!("m{n}")).collect(),
             since: now,
+            project: Default::default(),
         };
         assert_eq!(cause.key(), "region_lost:us-east");
         let mut incidents = IncidentLog::default();
@@ -144,6 +161,7 @@ mod tests {
             summary: format!("{} suffer", affected.len()),
             affected: affected.iter().map(|&name| name.to_owned()).collect(),
             since: Time::from_secs(10),
+            project: Default::default(),
         };
         assert!(revise(&mut incident, cause(&["api", "web"])));
         assert!(!revise(&mut incident, cause(&["api", "web"])));

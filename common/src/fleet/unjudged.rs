@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::presence::WARM_UP;
 use super::system::Cause;
 use crate::decide::{RegionView, Status, View};
-use crate::id::MonitorId;
+use crate::id::{MonitorId, ProjectId};
 use crate::incident::Standing;
 use crate::name::Region;
 use crate::outcome::{Reason, ReasonCode};
@@ -218,6 +218,7 @@ impl Watch {
             summary: summary(lasting.iter().map(|(one, ..)| *one)),
             affected,
             since: since.unwrap_or(now),
+            project: ProjectId::DEFAULT,
         };
         Report::This { cause, joined }
     }

@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::id::{ChannelId, MonitorId};
+use crate::id::{ChannelId, MonitorId, ProjectId};
 use crate::monitor::Severity;
 use crate::name::Name;
 use crate::time::Time;
@@ -136,10 +136,12 @@ pub struct Heartbeat {
     /// What pings are known by: the present token first, then one that was replaced and still
     /// counts for a while.
     pub tokens: Vec<PingToken>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 impl Heartbeat {
-    /// One that is saved for the first time, pinged by this token.
+    /// A new heartbeat of the `default` project, with its first ping token.
     #[must_use]
     pub fn new(id: MonitorId, spec: HeartbeatSpec, token: PingToken, now: Time) -> Self {
         Self {
@@ -149,6 +151,7 @@ impl Heartbeat {
             created_at: now,
             updated_at: now,
             version: 1,
+            project: ProjectId::DEFAULT,
             tokens: vec![token],
         }
     }

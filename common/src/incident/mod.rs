@@ -20,7 +20,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::heartbeat::HeartbeatFacts;
-use crate::id::{AgentId, ChannelId, IncidentId, MonitorId};
+use crate::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use crate::monitor::Severity;
 use crate::name::Region;
 use crate::outcome::{OutcomeKind, Reason};
@@ -186,6 +186,15 @@ pub struct Incident {
 }
 
 impl Incident {
+    /// The project that it belongs to.
+    #[must_use]
+    pub const fn project(&self) -> ProjectId {
+        match &self.subject {
+            Subject::Monitor(facts) => facts.project,
+            Subject::System(facts) => facts.project,
+        }
+    }
+
     /// One that opens now. It names no regions, and its first transition is still to come.
     #[must_use]
     pub fn new(
@@ -320,6 +329,8 @@ pub struct MonitorFacts {
     pub target: String,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 impl MonitorFacts {
@@ -342,6 +353,8 @@ pub struct SystemFacts {
     pub summary: String,
     /// Names of what it affects, the worst first, bounded by [`AFFECTED_MAX`].
     pub affected: Vec<String>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// Most affected names that a system incident lists; the summary counts the rest.

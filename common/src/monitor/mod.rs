@@ -8,7 +8,7 @@ use std::num::NonZeroU8;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::id::{ChannelId, MonitorId};
+use crate::id::{ChannelId, MonitorId, ProjectId};
 use crate::name::{Name, Region};
 use crate::problem::InvalidWord;
 use crate::quorum::{Policy, Quorum};
@@ -84,10 +84,12 @@ pub struct Monitor {
     pub updated_at: Time,
     /// Grows with every save: the etag.
     pub version: u64,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 impl Monitor {
-    /// One that is saved for the first time.
+    /// A new monitor of the `default` project.
     #[must_use]
     pub const fn new(id: MonitorId, spec: MonitorSpec, now: Time) -> Self {
         Self {
@@ -97,6 +99,7 @@ impl Monitor {
             created_at: now,
             updated_at: now,
             version: 1,
+            project: ProjectId::DEFAULT,
         }
     }
 

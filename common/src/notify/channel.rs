@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::id::{ChannelId, RouteId};
+use crate::id::{ChannelId, ProjectId, RouteId};
 use crate::incident::{Incident, Scope, Subject};
 use crate::monitor::Severity;
 use crate::name::Name;
@@ -38,6 +38,8 @@ pub struct Channel {
     pub created_at: Time,
     /// Grows with every save: the etag.
     pub version: u64,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// The optional settings that all channel types have. In an update, `None` keeps the stored value.
@@ -280,6 +282,8 @@ pub struct Route {
     pub created_at: Time,
     /// Grows with every save: the etag.
     pub version: u64,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// Who else is told of an incident that nobody has taken for a while.
@@ -372,6 +376,7 @@ mod tests {
             disabled: None,
             created_at: Time::EPOCH,
             version: 1,
+            project: Default::default(),
         };
         (channel.id, channel)
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::channel::{Route, Step, event};
 use super::{reminders, steps};
 use crate::duration;
-use crate::id::{ChannelId, RouteId};
+use crate::id::{ChannelId, ProjectId, RouteId};
 use crate::incident::Scope;
 use crate::monitor::Severity;
 use crate::name::{Name, composed_values};
@@ -119,6 +119,7 @@ impl RouteDraft {
             remind,
             created_at: Time::EPOCH,
             version: 0,
+            project: ProjectId::DEFAULT,
         })
     }
 

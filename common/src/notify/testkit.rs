@@ -36,6 +36,7 @@ pub(super) fn channel(n: u8) -> Channel {
         disabled: None,
         created_at: Time::EPOCH,
         version: 1,
+        project: Default::default(),
     }
 }
 
@@ -62,6 +63,7 @@ pub(super) fn route(n: u8, to: &[u8]) -> Route {
         remind: None,
         created_at: Time::EPOCH,
         version: 1,
+        project: Default::default(),
     }
 }
 
@@ -123,6 +125,7 @@ pub(super) fn incident(scope: Scope) -> Incident {
             kind: "http".to_owned(),
             target: "https://api.example.com/health".to_owned(),
             labels: BTreeMap::from([("team".to_owned(), "core".to_owned())]),
+            project: Default::default(),
         }),
         named: Vec::new(),
         reason: Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable").with_status(503),
@@ -146,6 +149,7 @@ pub(super) fn system_incident(code: ReasonCode, about: &str) -> Incident {
             about: about.to_owned(),
             summary: format!("region {about} has no agent"),
             affected: vec!["api".to_owned()],
+            project: Default::default(),
         }),
         reason: Reason::new(code, format!("region {about} has no agent")),
         ..incident(Scope::System)
@@ -161,6 +165,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
         kind: "heartbeat".to_owned(),
         target: String::new(),
         labels: BTreeMap::new(),
+        project: Default::default(),
     });
     incident.reason = Reason::new(code, text);
     incident.decided_at = START;

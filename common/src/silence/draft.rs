@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use super::schedule::readings;
 use super::{End, Schedule, Silence, Window};
 use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
-use crate::id::SilenceId;
+use crate::id::{ProjectId, SilenceId};
 use crate::name::{Name, composed_values};
 use crate::notify::route::{self, RouteNames};
 use crate::problem::Problems;
@@ -128,6 +128,7 @@ impl SilenceDraft {
                 created_by: by.to_owned(),
                 created_at: now,
                 ended_at: None,
+                project: ProjectId::DEFAULT,
             }),
             Err(more) => {
                 problems.extend(more);

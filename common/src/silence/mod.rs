@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::id::{ChannelId, SilenceId};
+use crate::id::{ChannelId, ProjectId, SilenceId};
 use crate::monitor::Severity;
 use crate::name::Name;
 use crate::time::Time;
@@ -54,6 +54,8 @@ pub struct Silence {
     pub created_at: Time,
     /// When it was ended by hand.
     pub ended_at: Option<Time>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 impl Silence {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use url::Url;
 
 use super::{Accent, Language, Logo, PageEntry, Slug, StatusPage};
-use crate::id::{MonitorId, StatusPageId};
+use crate::id::{MonitorId, ProjectId, StatusPageId};
 use crate::name::{Name, composed};
 use crate::problem::{Problem, Problems};
 use crate::public_url::{BasePath, is_served};
@@ -111,6 +111,7 @@ impl StatusPageDraft {
             posted: 0,
             created_at: Time::EPOCH,
             version: 0,
+            project: ProjectId::DEFAULT,
         })
     }
 

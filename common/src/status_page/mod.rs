@@ -11,7 +11,7 @@
 
 use url::Url;
 
-use crate::id::{MonitorId, StatusPageId};
+use crate::id::{MonitorId, ProjectId, StatusPageId};
 use crate::time::Time;
 
 mod draft;
@@ -53,6 +53,8 @@ pub struct StatusPage {
     pub created_at: Time,
     /// Grows with every save.
     pub version: u64,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// A monitor or heartbeat on a page.

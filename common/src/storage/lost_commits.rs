@@ -2,7 +2,7 @@
 
 use super::{Snapshot, timestamp};
 use crate::fleet::system::Cause;
-use crate::id::IncidentId;
+use crate::id::{IncidentId, ProjectId};
 use crate::incident::{Author, Incident, Resolution, Subject, TransitionKind};
 use crate::outcome::ReasonCode;
 use crate::time::Time;
@@ -72,6 +72,7 @@ pub fn cause(
         summary,
         affected,
         since: from,
+        project: ProjectId::DEFAULT,
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use super::{Snapshot, timestamp};
 use crate::fleet::system::{self, Cause, cause_key};
-use crate::id::{Epoch, IncidentId, MonitorId};
+use crate::id::{Epoch, IncidentId, MonitorId, ProjectId};
 use crate::identity::system_incident_id;
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
 use crate::name::Region;
@@ -33,6 +33,7 @@ fn cause(summary: String, affected: Vec<String>, since: Time) -> Cause {
         summary,
         affected,
         since,
+        project: ProjectId::DEFAULT,
     }
 }
 

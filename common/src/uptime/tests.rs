@@ -38,6 +38,7 @@ fn incident(scope: Scope, number: u64, started: Time, now: Time) -> Incident {
             kind: "http".to_owned(),
             target: String::new(),
             labels: BTreeMap::new(),
+            project: Default::default(),
         }),
         Reason::new(ReasonCode::HttpStatus, "503"),
         started,
@@ -92,6 +93,7 @@ fn a_system_incident_is_no_outage() {
         about: "us-east".to_owned(),
         summary: String::new(),
         affected: Vec::new(),
+        project: Default::default(),
     });
     system.add(TransitionKind::Opened, Default::default(), None, at(0));
     assert_eq!(spans(&system), []);

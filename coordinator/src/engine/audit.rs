@@ -1,5 +1,6 @@
 //! Audit entries: who did what to which object, committed with the change itself.
 
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 
 use super::command::Actor;
@@ -22,5 +23,6 @@ pub(crate) fn entry(
         object: object.to_owned(),
         name: name.to_owned(),
         detail: detail.to_owned(),
+        project: ProjectId::DEFAULT,
     }))
 }

@@ -11,6 +11,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::notify::body::Body;
 
 use crate::store::{Change, CommitNo, EventRecord, HistoryRecord, PendingId, StoreError, Stores};
@@ -29,6 +30,7 @@ pub(crate) fn change(body: Body) -> Change {
         at: body.timestamp,
         data: body.data.to_json(),
         event: body.event,
+        project: ProjectId::DEFAULT,
     }))
 }
 
@@ -271,6 +273,7 @@ mod tests {
             at: Time::from_secs(n),
             event: "incident.opened".to_owned(),
             data: "{}".to_owned(),
+            project: Default::default(),
         }))
     }
 

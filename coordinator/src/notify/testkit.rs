@@ -152,6 +152,7 @@ pub(super) fn channel(n: u8, kind: ChannelKind) -> Channel {
         disabled: None,
         created_at: Time::EPOCH,
         version: 1,
+        project: Default::default(),
     }
 }
 

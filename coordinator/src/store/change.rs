@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use vigilmon_common::decide::Durable;
 use vigilmon_common::heartbeat::{self, Heartbeat};
 use vigilmon_common::id::{
-    AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, SilenceId, StatusPageId, TokenId,
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, ProjectId, RouteId, SilenceId, StatusPageId,
+    TokenId,
 };
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::project::Project;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
@@ -95,8 +97,12 @@ pub enum Change {
     SetPinged(u64),
     /// Until when pings could be heard and stored.
     SetAlive(Time),
-    /// The key for pings of the whole project was made or replaced.
+    /// A project's ping key was created or replaced.
     PutPingKey(PingKeyRecord),
+    RemovePingKey(ProjectId),
+    PutProject(Project),
+    /// Removes only the project's own record.
+    RemoveProject(ProjectId),
     /// The store begins a new life.
     SetEpoch(Epoch),
     /// Something for the history, committed with what it is about.
@@ -128,8 +134,12 @@ pub struct State {
     pub heartbeats: BTreeMap<MonitorId, Heartbeat>,
     /// What decides on them, open incident included.
     pub heartbeat_durables: BTreeMap<MonitorId, heartbeat::Durable>,
-    /// The key for pings of the whole project, once there is one.
+    /// The ping key of the `default` project, once there is one.
     pub ping_key: Option<PingKeyRecord>,
+    /// The ping keys of the other projects.
+    pub project_ping_keys: BTreeMap<ProjectId, PingKeyRecord>,
+    /// All projects except `default`.
+    pub projects: BTreeMap<ProjectId, Project>,
     /// Incidents, open and closed.
     pub incidents: BTreeMap<IncidentId, Incident>,
     /// Outbox rows.
@@ -171,6 +181,8 @@ impl State {
             heartbeats: BTreeMap::new(),
             heartbeat_durables: BTreeMap::new(),
             ping_key: None,
+            project_ping_keys: BTreeMap::new(),
+            projects: BTreeMap::new(),
             incidents: BTreeMap::new(),
             rows: BTreeMap::new(),
             channels: BTreeMap::new(),
@@ -183,6 +195,13 @@ impl State {
             agent_tokens: BTreeMap::new(),
             api_tokens: BTreeMap::new(),
             generations: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn put_ping_key(&mut self, key: PingKeyRecord) {
+        match key.project.is_default() {
+            true => self.ping_key = Some(key),
+            false => drop(self.project_ping_keys.insert(key.project, key)),
         }
     }
 
@@ -228,6 +247,10 @@ pub struct RegionRecord {
     pub display_name: Option<String>,
     /// When it was first named.
     pub created_at: Time,
+    /// The project that it belongs to.
+    pub project: ProjectId,
+    /// Whether a region of `default` is hidden from other projects. Other regions always are.
+    pub private: bool,
 }
 
 /// A probe agent that has been here.
@@ -255,6 +278,8 @@ pub struct AgentRecord {
     pub revision: u64,
     /// Since when it may not come back.
     pub revoked_at: Option<Time>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// A token that agents of a region come with. The token itself is not kept.
@@ -276,6 +301,8 @@ pub struct AgentTokenRecord {
     pub expires_at: Option<Time>,
     /// Since when it counts no more.
     pub revoked_at: Option<Time>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 impl AgentTokenRecord {
@@ -322,6 +349,8 @@ pub struct PingKeyRecord {
     pub digest: [u8; 32],
     /// The key, sealed, to be shown to who may see it.
     pub sealed: Vec<u8>,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// What a token of the API may do.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{PINGS_KEPT, Ping};
-use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
+use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::{HOUR, Timing};
@@ -230,6 +230,8 @@ pub struct AuditEntry {
     pub name: String,
     /// What changed, in one line; carries no secret.
     pub detail: String,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// What watchers are told of a transition.
@@ -243,6 +245,8 @@ pub struct EventRecord {
     pub event: String,
     /// What it is about: the `data` of webhooks, as JSON.
     pub data: String,
+    /// The project that it belongs to.
+    pub project: ProjectId,
 }
 
 /// One attempt to deliver a notification, or that it was settled without one.

@@ -119,8 +119,11 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             region: region.clone(),
             display_name: None,
             created_at: BEGIN,
+            project: Default::default(),
+            private: false,
         }));
         changes.push(Change::PutAgentToken(AgentTokenRecord {
+            project: Default::default(),
             id: token(number),
             digest: [number as u8; 32],
             region: region.clone(),
@@ -158,6 +161,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             disabled: None,
             created_at: BEGIN,
             version: 1,
+            project: Default::default(),
         })));
     }
     changes.push(Change::PutRoute(Box::new(Route {
@@ -176,6 +180,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         remind: None,
         created_at: BEGIN,
         version: 1,
+        project: Default::default(),
     })));
     let stores = memory::stores(Epoch::from_bytes([1; 16]));
     stores.state.commit(changes).await.unwrap();

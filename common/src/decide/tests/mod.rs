@@ -108,6 +108,7 @@ fn monitor(regions: usize) -> Monitor {
         created_at: Time::from_secs(BEGIN),
         updated_at: Time::from_secs(BEGIN),
         version: 1,
+        project: Default::default(),
     }
 }
 

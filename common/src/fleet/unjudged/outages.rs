@@ -15,7 +15,7 @@ use crate::decide::{Status, View};
 use crate::fleet::coverage::abbreviated;
 use crate::fleet::presence::WARM_UP;
 use crate::fleet::system::Cause;
-use crate::id::IncidentId;
+use crate::id::{IncidentId, ProjectId};
 use crate::incident::{Incident, Resolution, Standing, Subject};
 use crate::name::Region;
 use crate::outcome::ReasonCode;
@@ -226,6 +226,7 @@ pub fn cause(
         summary,
         affected: names().map(str::to_owned).collect(),
         since: since.unwrap_or(now),
+        project: ProjectId::DEFAULT,
     }
 }
 

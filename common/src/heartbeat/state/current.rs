@@ -60,6 +60,7 @@ impl HeartbeatState {
             kind: MonitorFacts::HEARTBEAT.to_owned(),
             target: String::new(),
             labels: self.heartbeat.spec.labels.clone(),
+            project: self.heartbeat.project,
         }
     }
 

@@ -75,6 +75,7 @@ fn heartbeat(draft: &HeartbeatDraft, now: Time) -> Heartbeat {
         updated_at: now,
         version: 1,
         tokens: Vec::new(),
+        project: Default::default(),
     }
 }
 

@@ -39,6 +39,7 @@ fn monitor(notify: &[u8]) -> Monitor {
         created_at: Time::EPOCH,
         updated_at: Time::EPOCH,
         version: 1,
+        project: Default::default(),
     }
 }
 
@@ -148,6 +149,7 @@ fn a_heartbeat_has_global_incidents_alone() {
         updated_at: Time::EPOCH,
         version: 1,
         tokens: Vec::new(),
+        project: Default::default(),
     };
     let all = explain_heartbeat(&heartbeat, &routing(&[1, 2], vec![route(1, &[1])]));
     assert_eq!(all.len(), 1);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
-use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId};
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId, RouteId, SilenceId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
@@ -214,6 +214,8 @@ impl Planner<'_> {
                 display_name: Some(composed(&one.display_name).into_owned())
                     .filter(|name| !name.is_empty()),
                 created_at: former.as_ref().map_or(self.input.now, |f| f.created_at),
+                project: ProjectId::DEFAULT,
+                private: false,
             };
             if former.as_ref() == Some(&record) {
                 self.out.unchanged += 1;
@@ -257,6 +259,7 @@ impl Planner<'_> {
                 disabled: former.and_then(|f| f.disabled.clone()),
                 created_at: former.map_or(self.input.now, |f| f.created_at),
                 version: former.map_or(1, |f| f.version),
+                project: ProjectId::DEFAULT,
             };
             channels.names.insert(name, id);
             channels.all.insert(id, channel);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use vigilmon_common::decide::AgentStatus;
 use vigilmon_common::fleet::presence;
-use vigilmon_common::id::{AgentId, SessionId};
+use vigilmon_common::id::{AgentId, ProjectId, SessionId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::session::assignment::Snapshot;
@@ -75,6 +75,7 @@ impl Fleet {
 
     fn record(&self, arrival: &Arrival, former: Option<&AgentView>, now: Time) -> AgentRecord {
         AgentRecord {
+            project: ProjectId::DEFAULT,
             id: arrival.agent(),
             name: arrival.name.clone(),
             region: arrival.region.clone(),

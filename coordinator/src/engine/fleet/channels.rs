@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::fleet::system::cause_key;
-use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::{ChannelId, ProjectId};
 use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
@@ -67,6 +67,7 @@ impl Fleet {
             disabled: None,
             created_at: now,
             version: 1,
+            project: ProjectId::DEFAULT,
         };
         self.save_channel(by, "channel.create", channel).await
     }

@@ -3,6 +3,7 @@
 
 use vigilmon_common::duration;
 use vigilmon_common::fleet::system::{Cause, cause_key};
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -51,6 +52,7 @@ fn cause(known: &OwnDowntime) -> Option<Cause> {
         summary,
         affected: known.names.clone(),
         since: from,
+        project: ProjectId::DEFAULT,
     })
 }
 

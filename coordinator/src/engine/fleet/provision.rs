@@ -4,7 +4,7 @@
 //! relies on their records being kept forever. A region is created only together with a new token.
 //! Removing a region requires revoking its tokens, so a removed region does not come back either.
 
-use vigilmon_common::id::TokenId;
+use vigilmon_common::id::{ProjectId, TokenId};
 use vigilmon_common::join_token::JoinToken;
 use vigilmon_common::name::Region;
 use vigilmon_runtime::random;
@@ -65,6 +65,7 @@ impl Fleet {
         }
         let (at, bytes) = random::for_id(now);
         let record = AgentTokenRecord {
+            project: ProjectId::DEFAULT,
             id: TokenId::new(at, bytes),
             digest: file.digest,
             region: region.clone(),

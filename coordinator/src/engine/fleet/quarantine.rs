@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use vigilmon_common::decide::Status;
 use vigilmon_common::fleet::quarantine::{Effect, Failing, Seen, Sight};
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
@@ -30,6 +31,7 @@ impl Fleet {
                 summary,
                 affected,
                 since,
+                project: ProjectId::DEFAULT,
             };
             match effect {
                 Effect::Quarantined(names) => {

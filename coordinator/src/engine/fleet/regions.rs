@@ -3,6 +3,7 @@
 //! A region is a name that monitors, agents and tokens use: it is forgotten only when none of them
 //! does. Its display name is what people read in messages and on pages.
 
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
@@ -24,6 +25,8 @@ impl Fleet {
             region,
             display_name: None,
             created_at: self.context.clock.now(),
+            project: ProjectId::DEFAULT,
+            private: false,
         };
         self.save_region(by, "region.add", record).await
     }
@@ -43,6 +46,8 @@ impl Fleet {
             region,
             display_name,
             created_at: self.context.clock.now(),
+            project: ProjectId::DEFAULT,
+            private: false,
         };
         self.save_region(by, "region.add", record.clone()).await?;
         Ok(record)

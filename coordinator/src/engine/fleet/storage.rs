@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use vigilmon_common::fleet::presence::WARM_UP;
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Author, Resolution};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::outcome::ReasonCode;
@@ -174,6 +175,7 @@ impl Fleet {
             summary,
             affected: Vec::new(),
             since: now,
+            project: ProjectId::DEFAULT,
         };
         self.open_system(cause, now).await
     }

@@ -4,7 +4,7 @@
 use vigilmon_common::fleet::presence::Effect;
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
 use vigilmon_common::fleet::unjudged::lacks_agents;
-use vigilmon_common::id::{ChannelId, IncidentId};
+use vigilmon_common::id::{ChannelId, IncidentId, ProjectId};
 use vigilmon_common::incident::{
     AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Standing, Subject,
 };
@@ -64,6 +64,7 @@ impl Fleet {
             summary,
             affected,
             since,
+            project: ProjectId::DEFAULT,
         };
         self.open_system(cause, now).await
     }
@@ -129,6 +130,7 @@ impl Fleet {
             about: name,
             affected: silenced.iter().map(ToString::to_string).collect(),
             since: now,
+            project: ProjectId::DEFAULT,
         };
         self.open_system(cause, now).await
     }

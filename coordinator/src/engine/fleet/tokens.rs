@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_common::decide::AgentStatus;
-use vigilmon_common::id::{AgentId, TokenId};
+use vigilmon_common::id::{AgentId, ProjectId, TokenId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Leave;
 use vigilmon_common::time::Time;
@@ -29,6 +29,7 @@ impl Fleet {
         let secret = random::token(token::AGENT_PREFIX);
         let (at, bytes) = random::for_id(now);
         let record = AgentTokenRecord {
+            project: ProjectId::DEFAULT,
             id: TokenId::new(at, bytes),
             digest: token::digest(&secret),
             region,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use vigilmon_common::id::Epoch;
+use vigilmon_common::id::{Epoch, ProjectId};
 
 use crate::store::record::state::{Writes, first_write};
 use crate::store::{
@@ -110,6 +110,8 @@ fn puts(state: State) -> Vec<Change> {
         heartbeats,
         heartbeat_durables,
         ping_key,
+        project_ping_keys,
+        projects,
         incidents,
         rows,
         channels,
@@ -130,6 +132,8 @@ fn puts(state: State) -> Vec<Change> {
     ];
     puts.extend(alive.map(Change::SetAlive));
     puts.extend(ping_key.map(Change::PutPingKey));
+    puts.extend(project_ping_keys.into_values().map(Change::PutPingKey));
+    puts.extend(projects.into_values().map(Change::PutProject));
     let monitors = monitors.into_values();
     puts.extend(monitors.map(|m| Change::PutMonitor(Box::new(m))));
     let durables = durables.into_iter();
@@ -209,7 +213,11 @@ impl Inner {
             Change::SetApplied(applied) => state.applied = applied,
             Change::SetPinged(seq) => state.pinged = seq,
             Change::SetAlive(at) => state.alive = Some(at),
-            Change::PutPingKey(key) => state.ping_key = Some(key),
+            Change::PutPingKey(key) => state.put_ping_key(key),
+            Change::RemovePingKey(ProjectId::DEFAULT) => state.ping_key = None,
+            Change::RemovePingKey(id) => drop(state.project_ping_keys.remove(&id)),
+            Change::PutProject(project) => drop(state.projects.insert(project.id, project)),
+            Change::RemoveProject(id) => drop(state.projects.remove(&id)),
             Change::SetEpoch(epoch) => state.epoch = epoch,
             Change::Record(record) => drop(self.pending.insert(place, record)),
             Change::Settled(id) => drop(self.pending.remove(&id)),

@@ -11,7 +11,7 @@ use vigilmon_common::notify::zone::Zone;
 
 use super::pb::channel::{Email, Inbox, Kind, Post, Setting, Webhook};
 use super::pb::route;
-use super::{Invalid, Stored, id, name, pb, raw, required, time, word};
+use super::{Invalid, Stored, id, name, pb, project, raw, required, time, word};
 
 impl Stored for Channel {
     type Message = pb::Channel;
@@ -58,6 +58,7 @@ impl Stored for Channel {
             ChannelKind::Inbox => Kind::Inbox(Inbox {}),
         };
         pb::Channel {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             name: self.name.as_str().to_owned(),
             kind: Some(kind),
@@ -86,6 +87,7 @@ impl Stored for Channel {
         };
         let fallback = m.fallback.map(|c| id(&c, ChannelId::from_bytes));
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, ChannelId::from_bytes)?,
             name: name(&m.name)?,
             kind,
@@ -104,6 +106,7 @@ impl Stored for Route {
 
     fn to_message(&self) -> pb::Route {
         pb::Route {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             name: self.name.as_str().to_owned(),
             severity: self.severity.iter().map(ToString::to_string).collect(),
@@ -124,6 +127,7 @@ impl Stored for Route {
     fn from_message(m: pb::Route) -> Result<Self, Invalid> {
         let channel = |c: &Bytes| id(c, ChannelId::from_bytes);
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, RouteId::from_bytes)?,
             name: name(&m.name)?,
             severity: m

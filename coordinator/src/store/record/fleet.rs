@@ -3,7 +3,7 @@
 use vigilmon_common::id::{AgentId, TokenId};
 use vigilmon_common::name::composed;
 
-use super::{Invalid, Stored, digest, id, millis, name, pb, raw, region, time};
+use super::{Invalid, Stored, digest, id, millis, name, pb, project, raw, region, time};
 use crate::store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord, Role};
 
 impl Stored for RegionRecord {
@@ -12,6 +12,8 @@ impl Stored for RegionRecord {
 
     fn to_message(&self) -> pb::Region {
         pb::Region {
+            project: project::field(self.project),
+            private: self.private,
             region: self.region.to_string(),
             display_name: self.display_name.clone(),
             created_ms: self.created_at.as_millis(),
@@ -20,6 +22,8 @@ impl Stored for RegionRecord {
 
     fn from_message(m: pb::Region) -> Result<Self, Invalid> {
         Ok(Self {
+            project: project::read(&m.project)?,
+            private: m.private,
             region: region(&m.region)?,
             display_name: m.display_name.map(|name| composed(&name).into_owned()),
             created_at: time(m.created_ms),
@@ -33,6 +37,7 @@ impl Stored for AgentRecord {
 
     fn to_message(&self) -> pb::Agent {
         pb::Agent {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             name: self.name.to_string(),
             region: self.region.to_string(),
@@ -49,6 +54,7 @@ impl Stored for AgentRecord {
 
     fn from_message(m: pb::Agent) -> Result<Self, Invalid> {
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, AgentId::from_bytes)?,
             name: name(&m.name)?,
             region: region(&m.region)?,
@@ -70,6 +76,7 @@ impl Stored for AgentTokenRecord {
 
     fn to_message(&self) -> pb::AgentToken {
         pb::AgentToken {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             digest: self.digest.to_vec().into(),
             region: self.region.to_string(),
@@ -83,6 +90,7 @@ impl Stored for AgentTokenRecord {
 
     fn from_message(m: pb::AgentToken) -> Result<Self, Invalid> {
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, TokenId::from_bytes)?,
             digest: digest(&m.digest)?,
             region: region(&m.region)?,

@@ -13,7 +13,9 @@ use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::time::Time;
 
 use super::pings::{signal, signal_code};
-use super::{Invalid, Stored, digest, frame, id, millis, pb, raw, required, time, unframe};
+use super::{
+    Invalid, Stored, digest, frame, id, millis, pb, project, raw, required, time, unframe,
+};
 use crate::store::PingKeyRecord;
 
 impl Stored for Heartbeat {
@@ -27,6 +29,7 @@ impl Stored for Heartbeat {
             Schedule::Cron(cron) => (None, Some(cron)),
         };
         pb::Heartbeat {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             name: spec.name.to_string(),
             every_ms: every.map(span),
@@ -50,6 +53,7 @@ impl Stored for Heartbeat {
     fn from_message(m: pb::Heartbeat) -> Result<Self, Invalid> {
         let tokens = m.tokens.iter().map(token);
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, MonitorId::from_bytes)?,
             paused: m.paused,
             created_at: time(m.created_ms),
@@ -108,6 +112,7 @@ impl Stored for PingKeyRecord {
 
     fn to_message(&self) -> pb::PingKey {
         pb::PingKey {
+            project: project::field(self.project),
             digest: self.digest.to_vec().into(),
             sealed: self.sealed.clone().into(),
         }
@@ -115,6 +120,7 @@ impl Stored for PingKeyRecord {
 
     fn from_message(m: pb::PingKey) -> Result<Self, Invalid> {
         Ok(Self {
+            project: project::read(&m.project)?,
             digest: digest(&m.digest)?,
             sealed: m.sealed.to_vec(),
         })

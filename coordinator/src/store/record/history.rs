@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 
 use super::pb::record::Record;
-use super::{Invalid, Stored, id, millis, pb, raw, region, required, time};
+use super::{Invalid, Stored, id, millis, pb, project, raw, region, required, time};
 use crate::store::{
     AssignmentSpan, AuditEntry, CommitNo, DeliveryRecord, DeliveryResult, EventRecord,
     HistoryRecord, KeptMessage, PendingId, RefusalRecord,
@@ -47,6 +47,7 @@ impl Stored for AuditEntry {
 
     fn to_message(&self) -> pb::Audit {
         pb::Audit {
+            project: project::field(self.project),
             id: 0,
             commit: self.place.commit.0,
             place: self.place.place,
@@ -61,6 +62,7 @@ impl Stored for AuditEntry {
 
     fn from_message(m: pb::Audit) -> Result<Self, Invalid> {
         Ok(Self {
+            project: project::read(&m.project)?,
             place: PendingId {
                 commit: CommitNo(if m.commit == 0 { m.id } else { m.commit }),
                 place: m.place,
@@ -81,6 +83,7 @@ impl Stored for EventRecord {
 
     fn to_message(&self) -> pb::Event {
         pb::Event {
+            project: project::field(self.project),
             commit: self.cursor.commit.0,
             place: self.cursor.place,
             at_ms: self.at.as_millis(),
@@ -91,6 +94,7 @@ impl Stored for EventRecord {
 
     fn from_message(m: pb::Event) -> Result<Self, Invalid> {
         Ok(Self {
+            project: project::read(&m.project)?,
             cursor: PendingId {
                 commit: CommitNo(m.commit),
                 place: m.place,

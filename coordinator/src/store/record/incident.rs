@@ -13,7 +13,7 @@ use vigilmon_common::outcome::{OutcomeKind, Reason};
 use vigilmon_common::time::Time;
 
 use super::pb::incident::Subject as SubjectMessage;
-use super::{Invalid, Stored, id, millis, pb, raw, region, required, time, word};
+use super::{Invalid, Stored, id, millis, pb, project, raw, region, required, time, word};
 
 impl Stored for Incident {
     type Message = pb::Incident;
@@ -102,6 +102,7 @@ impl Stored for Incident {
 fn subject_message(subject: &Subject) -> SubjectMessage {
     match subject {
         Subject::Monitor(facts) => SubjectMessage::Monitor(pb::MonitorFacts {
+            project: project::field(facts.project),
             id: raw(facts.id.as_bytes()),
             name: facts.name.clone(),
             kind: facts.kind.clone(),
@@ -109,6 +110,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
             labels: facts.labels.clone().into_iter().collect(),
         }),
         Subject::System(facts) => SubjectMessage::System(pb::SystemFacts {
+            project: project::field(facts.project),
             about: facts.about.clone(),
             summary: facts.summary.clone(),
             affected: facts.affected.clone(),
@@ -119,6 +121,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
 fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
     Ok(match message {
         SubjectMessage::Monitor(m) => Subject::Monitor(MonitorFacts {
+            project: project::read(&m.project)?,
             id: id(&m.id, MonitorId::from_bytes)?,
             name: m.name,
             kind: m.kind,
@@ -126,6 +129,7 @@ fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             labels: m.labels.into_iter().collect(),
         }),
         SubjectMessage::System(m) => Subject::System(SystemFacts {
+            project: project::read(&m.project)?,
             about: m.about,
             summary: m.summary,
             affected: m.affected,

@@ -18,6 +18,7 @@ mod incident;
 mod mark;
 mod monitor;
 pub(super) mod pings;
+mod project;
 pub(super) mod results;
 mod row;
 mod silence;

@@ -11,7 +11,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::warning::{DegradedWarning, Warned};
 use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};
 
-use super::{Invalid, frame, id, pb, raw, region, required, time, unframe};
+use super::{Invalid, frame, id, pb, project, raw, region, required, time, unframe};
 
 /// Seals what must not be read from the disk, and opens it again.
 pub trait Seal: Send + Sync {
@@ -48,6 +48,7 @@ impl Seal for Plain {
 pub(super) fn encode(monitor: &Monitor, seal: &dyn Seal) -> Vec<u8> {
     let spec = frame(&spec_message(&monitor.spec));
     frame(&pb::Monitor {
+        project: project::field(monitor.project),
         id: raw(monitor.id.as_bytes()),
         name: monitor.spec.name.to_string(),
         sealed_spec: seal.seal(&spec).into(),
@@ -65,6 +66,7 @@ pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> 
     let spec = seal.open(&m.sealed_spec).map_err(|e| of(&e))?;
     let spec = unframe(&spec).and_then(|spec| read_spec(&m.name, spec));
     Ok(Monitor {
+        project: project::read(&m.project)?,
         id: id(&m.id, MonitorId::from_bytes)?,
         spec: spec.map_err(|e| of(&e))?,
         paused: m.paused,

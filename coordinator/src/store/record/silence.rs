@@ -6,7 +6,7 @@ use vigilmon_common::heartbeat::{Cron, TIME_ZONE_DEFAULT};
 use vigilmon_common::id::{ChannelId, SilenceId};
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 
-use super::{Invalid, Stored, id, millis, name, pb, raw, time, word};
+use super::{Invalid, Stored, id, millis, name, pb, project, raw, time, word};
 
 impl Stored for Silence {
     type Message = pb::Silence;
@@ -26,6 +26,7 @@ impl Stored for Silence {
             End::At(time) => (Duration::ZERO, Some(time.to_string())),
         };
         pb::Silence {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             maintenance: self.maintenance.as_ref().map(ToString::to_string),
             name: self.name.as_ref().map(ToString::to_string),
@@ -72,6 +73,7 @@ impl Stored for Silence {
         };
         let channels = m.channels.iter().map(|one| id(one, ChannelId::from_bytes));
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, SilenceId::from_bytes)?,
             maintenance: m.maintenance.as_deref().map(name).transpose()?,
             name: m.name.as_deref().map(name).transpose()?,

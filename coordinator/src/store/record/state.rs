@@ -1,12 +1,12 @@
 //! The state as keys and values of one ordered tree.
 //!
-//! A key is shard, project, table, id: all big-endian, so that a shard, or a project in it, is a
+//! A key is shard, [`KEY_SPACE`], table, id: all big-endian, so that a shard is a
 //! range. What belongs to no monitor is in the shard of the fleet. Engines write what
 //! [`Writes::of`] makes and give back what they hold to [`read`].
 
 use std::time::Duration;
 
-use vigilmon_common::id::{Epoch, IncidentId, MonitorId, StatusPageId};
+use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::time::Time;
 
@@ -22,8 +22,8 @@ use crate::store::{
 /// The shard of everything that belongs to no monitor.
 const FLEET_SHARD: u8 = MONITOR_SHARDS;
 
-/// The number of the one project that this version serves: `default`.
-const DEFAULT_PROJECT: u32 = 1;
+/// The second part of every key. Records store their project, because deletions know only IDs.
+const KEY_SPACE: u32 = 1;
 
 /// What a key's third part says.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -47,10 +47,13 @@ enum Table {
     StatusPage = 16,
     Post = 17,
     Silence = 18,
+    /// Earlier formats reject this table, so they cannot mix the projects of a store.
+    Project = 19,
+    PingKey = 20,
 }
 
 impl Table {
-    const ALL: [Self; 18] = [
+    const ALL: [Self; 20] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -69,6 +72,8 @@ impl Table {
         Self::StatusPage,
         Self::Post,
         Self::Silence,
+        Self::Project,
+        Self::PingKey,
     ];
 }
 
@@ -83,7 +88,7 @@ const REVISION: &[u8] = b"revision";
 fn key(shard: u8, table: Table, id: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(6 + id.len());
     key.push(shard);
-    key.extend(DEFAULT_PROJECT.to_be_bytes());
+    key.extend(KEY_SPACE.to_be_bytes());
     key.push(table as u8);
     key.extend(id);
     key
@@ -210,7 +215,10 @@ impl Writes {
             Change::SetApplied(applied) => self.mark(APPLIED, number(applied.0)),
             Change::SetPinged(seq) => self.mark(PINGED, number(seq)),
             Change::SetAlive(at) => self.mark(ALIVE, number(at.as_millis().cast_unsigned())),
-            Change::PutPingKey(key) => self.mark(PING_KEY, encode(&key)),
+            Change::PutPingKey(key) => self.put(ping_key_of(key.project), &key),
+            Change::RemovePingKey(project) => self.remove(ping_key_of(project)),
+            Change::PutProject(p) => self.put(fleet(Table::Project, p.id.as_bytes()), &p),
+            Change::RemoveProject(id) => self.remove(fleet(Table::Project, id.as_bytes())),
             Change::SetEpoch(epoch) => self.mark(EPOCH, epoch_value(epoch)),
             Change::Record(record) => self.pending.push((place, encode(&record))),
             Change::Settled(id) => self.remove(pending_key(id)),
@@ -231,6 +239,13 @@ fn epoch_value(epoch: Epoch) -> Vec<u8> {
 
 fn incident_key(id: IncidentId) -> Vec<u8> {
     fleet(Table::Incident, id.as_bytes())
+}
+
+fn ping_key_of(project: ProjectId) -> Vec<u8> {
+    match project.is_default() {
+        true => fleet(Table::Mark, PING_KEY),
+        false => fleet(Table::PingKey, project.as_bytes()),
+    }
 }
 
 fn post_key(page: StatusPageId, number: u64) -> Vec<u8> {
@@ -449,6 +464,8 @@ fn take(
             let m: pb::Generation = unframe(value).map_err(|e| unreadable("cause", &e))?;
             state.generations.insert(m.cause, m.generation);
         }
+        Table::Project => put!(projects, id),
+        Table::PingKey => state.put_ping_key(read(value)?),
         Table::Pending => {}
     }
     Ok(())
@@ -470,7 +487,7 @@ fn mark(state: &mut State, name: &[u8], value: &[u8]) -> Result<(), StoreError> 
         ALIVE => state.alive = Some(time(read_number(value)?.cast_signed())),
         PING_KEY => {
             let key = decode(value).map_err(|e| unreadable(PingKeyRecord::NAME, &e))?;
-            state.ping_key = Some(key);
+            state.put_ping_key(key);
         }
         REVISION => state.revision = read_number(value)?,
         _ => return Err(unreadable("mark", &Invalid::new("its name is unknown"))),

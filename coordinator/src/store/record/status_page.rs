@@ -5,7 +5,7 @@ use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::status_page::{Accent, Logo, PageEntry, Post, PostStatus, Slug, StatusPage};
 
 use super::pb::status_page::Entry;
-use super::{Invalid, Stored, id, pb, raw, time, unframe, word};
+use super::{Invalid, Stored, id, pb, project, raw, time, unframe, word};
 
 impl Stored for StatusPage {
     type Message = pb::StatusPage;
@@ -19,6 +19,7 @@ impl Stored for StatusPage {
         };
         let logo = self.logo.as_ref();
         pb::StatusPage {
+            project: project::field(self.project),
             id: raw(self.id.as_bytes()),
             name: self.slug.to_string(),
             title: self.title.clone(),
@@ -55,6 +56,7 @@ impl Stored for StatusPage {
             logo.ok()
         });
         Ok(Self {
+            project: project::read(&m.project)?,
             id: id(&m.id, StatusPageId::from_bytes)?,
             slug: Slug::parse(&m.name).map_err(Invalid::new)?,
             title: m.title,

@@ -137,6 +137,7 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
         summary: "no ping could be heard".to_owned(),
         affected: vec!["nightly".to_owned()],
         since: miss.downtime.from,
+        project: Default::default(),
     };
     let open = *system::open(
         &mut IncidentLog::default(),

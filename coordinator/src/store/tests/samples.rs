@@ -103,6 +103,7 @@ pub(super) fn monitor(n: u64) -> Monitor {
         created_at: DAY_START,
         updated_at: DAY_START + Duration::from_millis(n),
         version: n + 1,
+        project: Default::default(),
     }
 }
 
@@ -154,6 +155,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             kind: "http".to_owned(),
             target: "https://shop.example.com/health?key=…".to_owned(),
             labels: BTreeMap::from([("team".to_owned(), "a".to_owned())]),
+            project: Default::default(),
         }),
         named: vec![region(0), region(1)],
         reason: reason(),
@@ -261,6 +263,7 @@ pub(super) fn heartbeat(n: u64) -> Heartbeat {
         updated_at: DAY_START + Duration::from_millis(n),
         version: n + 1,
         tokens: vec![token(3, None), token(4, Some(DAY_START))],
+        project: Default::default(),
     }
 }
 
@@ -372,6 +375,7 @@ pub(super) fn ping_key() -> PingKeyRecord {
     PingKeyRecord {
         digest: [6; 32],
         sealed: vec![6, 7, 8],
+        project: Default::default(),
     }
 }
 
@@ -424,6 +428,7 @@ pub(super) fn channel(n: u64) -> Channel {
         disabled: Some("410 Gone".to_owned()),
         created_at: DAY_START,
         version: 4,
+        project: Default::default(),
     }
 }
 
@@ -444,6 +449,7 @@ pub(super) fn route(n: u64) -> Route {
         }],
         created_at: DAY_START,
         version: 2,
+        project: Default::default(),
     }
 }
 
@@ -465,6 +471,7 @@ pub(super) fn silence(n: u64) -> Silence {
         created_by: "admin".to_owned(),
         created_at: DAY_START,
         ended_at: Some(DAY_START + Duration::from_hours(1)),
+        project: Default::default(),
     }
 }
 
@@ -485,6 +492,7 @@ pub(super) fn status_page(n: u64) -> StatusPage {
         posted: 7,
         created_at: DAY_START,
         version: 3,
+        project: Default::default(),
     }
 }
 
@@ -502,11 +510,14 @@ pub(super) fn region_record(n: u64) -> RegionRecord {
         region: region(n),
         display_name: Some("EU West".to_owned()),
         created_at: DAY_START,
+        project: Default::default(),
+        private: false,
     }
 }
 
 pub(super) fn agent(n: u64) -> AgentRecord {
     AgentRecord {
+        project: Default::default(),
         id: agent_id(n),
         name: name("agent", n),
         region: region(n),
@@ -523,6 +534,7 @@ pub(super) fn agent(n: u64) -> AgentRecord {
 
 pub(super) fn agent_token(n: u64) -> AgentTokenRecord {
     AgentTokenRecord {
+        project: Default::default(),
         id: TokenId::from_bytes(bytes(n)),
         digest: [9; 32],
         region: region(n),
@@ -603,6 +615,7 @@ pub(super) fn audit(n: u64) -> AuditEntry {
         object: format!("monitor {}", monitor_id(n)),
         name: format!("monitor {n}"),
         detail: "every 30s".to_owned(),
+        project: Default::default(),
     }
 }
 

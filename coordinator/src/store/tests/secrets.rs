@@ -42,7 +42,11 @@ async fn tokens_of_ping_urls_are_in_no_stored_byte() {
     let (digest, sealed) = sealed(TOKENS[2]);
     let changes = vec![
         Change::PutHeartbeat(Box::new(heartbeat.clone())),
-        Change::PutPingKey(PingKeyRecord { digest, sealed }),
+        Change::PutPingKey(PingKeyRecord {
+            digest,
+            sealed,
+            project: Default::default(),
+        }),
     ];
     stores.state.commit(changes).await.unwrap();
     let pings = vec![samples::stored_ping(1, 1, 1)];

@@ -52,6 +52,7 @@ fn answered(spec: HeartbeatSpec) -> v1::Heartbeat {
         updated_at: Time::from_secs(2),
         version: 3,
         tokens: Vec::new(),
+        project: Default::default(),
     };
     heartbeat_to_wire(&heartbeat, "default", None, &|_| None)
 }

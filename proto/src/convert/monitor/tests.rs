@@ -51,6 +51,7 @@ fn answered(spec: MonitorSpec) -> v1::Monitor {
         created_at: Time::from_secs(1),
         updated_at: Time::from_secs(2),
         version: 3,
+        project: Default::default(),
     };
     monitor_to_wire(&monitor, "default", None, &|_| None)
 }

@@ -227,6 +227,7 @@ async fn all_who_ask_for_the_first_key_at_once_hear_the_same() {
         let key = PingKeyRecord {
             digest: token::digest(text),
             sealed: text.as_bytes().to_vec(),
+            project: Default::default(),
         };
         scene.engine.first_ping_key(by(), key)
     };

@@ -23,6 +23,7 @@ async fn slugs_need_the_key_and_lead_to_one_heartbeat() {
     let key = |text: &str| PingKeyRecord {
         digest: token::digest(text),
         sealed: text.as_bytes().to_vec(),
+        project: Default::default(),
     };
     scene.engine.set_ping_key(by(), key("pk_1")).await.unwrap();
     let id = scene.create("Nightly job", every(60)).await;
@@ -89,6 +90,7 @@ async fn two_that_had_one_slug_before_keep_it_until_one_is_renamed() {
     let key = PingKeyRecord {
         digest: token::digest("pk_1"),
         sealed: Vec::new(),
+        project: Default::default(),
     };
     scene.engine.set_ping_key(by(), key).await.unwrap();
     let first = scene.create("db backup", every(60)).await;

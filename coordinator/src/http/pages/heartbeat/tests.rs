@@ -44,6 +44,7 @@ fn heartbeat(key: &SecretKey) -> Heartbeat {
             token("secret0", None),
             token("secret1", Some(NOW + Duration::from_hours(1))),
         ],
+        project: Default::default(),
     }
 }
 

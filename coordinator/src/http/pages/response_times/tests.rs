@@ -131,6 +131,7 @@ fn incident(scope: Scope, named: &[&Region], hours: u32) -> IncidentLog {
         kind: "http".to_owned(),
         target: String::new(),
         labels: BTreeMap::new(),
+        project: Default::default(),
     };
     let started = now() - HOUR * hours;
     let incident = Incident::new(

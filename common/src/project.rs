@@ -1,0 +1,227 @@
+//! Projects and their plans. A project owns its monitors, channels, tokens and regions, and is
+//! isolated from all other projects.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::id::ProjectId;
+use crate::name::{REGION_MAX, Region};
+use crate::problem::InvalidWord;
+use crate::time::Time;
+
+/// The name of the project that always exists. Its admins operate the installation.
+pub const DEFAULT_PROJECT: &str = "default";
+
+/// A project's settings.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Project {
+    /// Its ID, which records store.
+    pub id: ProjectId,
+    /// Unique among existing projects. It cannot change.
+    pub name: ProjectName,
+    /// The plan that sets its limits.
+    pub plan: Plan,
+    /// Exceptions to the plan.
+    pub overrides: Overrides,
+    /// Whether it may reach the operator's network.
+    pub trusted: bool,
+    /// When it was created.
+    pub created_at: Time,
+}
+
+impl Project {
+    /// The `default` project, which has no stored record.
+    #[must_use]
+    pub fn default_project() -> Self {
+        Self {
+            id: ProjectId::DEFAULT,
+            name: ProjectName(DEFAULT_PROJECT.into()),
+            plan: Plan::Unlimited,
+            overrides: Overrides::default(),
+            trusted: true,
+            created_at: Time::EPOCH,
+        }
+    }
+
+    /// The limits of its plan, with its overrides applied.
+    #[must_use]
+    pub fn limits(&self) -> Limits {
+        let plan = self.plan.limits();
+        Limits {
+            monitors: self.overrides.monitors.or(plan.monitors),
+            min_every: self.overrides.min_every.or(plan.min_every),
+            mails: self.overrides.mails.or(plan.mails),
+            ..plan
+        }
+    }
+
+    /// The prefix of its dashboard pages, which is empty for `default`.
+    #[must_use]
+    pub fn dashboard_path(&self) -> String {
+        match self.id.is_default() {
+            true => String::new(),
+            false => format!("/projects/{}", self.name),
+        }
+    }
+}
+
+/// A project's name. It follows the rules for region IDs, so it needs no escaping in a URL.
+#[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub struct ProjectName(Arc<str>);
+
+/// The text is not a valid project name.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[error(
+    "use 1 to {REGION_MAX} lowercase letters and digits, optionally separated by single hyphens, \
+     such as acme-prod"
+)]
+pub struct InvalidProjectName;
+
+impl ProjectName {
+    /// Validates a name, ignoring surrounding whitespace.
+    ///
+    /// # Errors
+    /// The text is not a valid name.
+    pub fn parse(text: &str) -> Result<Self, InvalidProjectName> {
+        let valid = Region::parse(text.trim()).map_err(|_| InvalidProjectName)?;
+        Ok(Self(valid.as_str().into()))
+    }
+
+    /// The name as text.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for ProjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+/// A named set of limits.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum Plan {
+    /// The plan of projects that are created by sign-up.
+    Free,
+    /// Higher limits.
+    Paid,
+    /// No limits.
+    #[default]
+    Unlimited,
+}
+
+impl Plan {
+    /// All plans, from the lowest limits to none.
+    pub const ALL: [Self; 3] = [Self::Free, Self::Paid, Self::Unlimited];
+
+    /// The plan's name in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Free => "free",
+            Self::Paid => "paid",
+            Self::Unlimited => "unlimited",
+        }
+    }
+
+    /// The plan's limits.
+    #[must_use]
+    pub fn limits(self) -> Limits {
+        match self {
+            Self::Free => Limits {
+                monitors: Some(5),
+                min_every: Some(Duration::from_secs(60)),
+                status_pages: Some(1),
+                others: Some(20),
+                mails: Some(50),
+            },
+            Self::Paid => Limits {
+                monitors: Some(100),
+                min_every: Some(Duration::from_secs(30)),
+                status_pages: Some(10),
+                others: Some(200),
+                mails: Some(1000),
+            },
+            Self::Unlimited => Limits::default(),
+        }
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl FromStr for Plan {
+    type Err = InvalidWord;
+
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        let matches = |plan: &Self| plan.as_str().eq_ignore_ascii_case(text.trim());
+        let found = Self::ALL.into_iter().find(matches);
+        found.ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "free paid unlimited ",
+        })
+    }
+}
+
+/// What a project may use. `None` means no limit.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Limits {
+    /// Monitors and heartbeats together.
+    pub monitors: Option<u32>,
+    /// The shortest check interval.
+    pub min_every: Option<Duration>,
+    /// Status pages.
+    pub status_pages: Option<u32>,
+    /// The limit for each other type of resource.
+    pub others: Option<u32>,
+    /// Emails per day.
+    pub mails: Option<u32>,
+}
+
+/// Limits that an operator set in place of the plan's. `None` keeps the plan's limit.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Overrides {
+    /// Replaces [`Limits::monitors`].
+    pub monitors: Option<u32>,
+    /// Replaces [`Limits::min_every`].
+    pub min_every: Option<Duration>,
+    /// Replaces [`Limits::mails`].
+    pub mails: Option<u32>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_override_replaces_only_its_own_limit() {
+        let project = Project {
+            plan: Plan::Free,
+            overrides: Overrides {
+                monitors: Some(7),
+                ..Overrides::default()
+            },
+            ..Project::default_project()
+        };
+        let expected = Limits {
+            monitors: Some(7),
+            ..Plan::Free.limits()
+        };
+        assert_eq!(project.limits(), expected);
+    }
+
+    #[test]
+    fn a_project_name_is_one_path_segment() {
+        assert_eq!(ProjectName::parse(" acme-2\n").unwrap().as_str(), "acme-2");
+        for invalid in ["", "..", "a/b", "a b", "Acme", "a--b", "-a"] {
+            assert_eq!(ProjectName::parse(invalid), Err(InvalidProjectName));
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Projects as records, and the project field of other records.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::project::{Overrides, Project, ProjectName};
+
+use super::{Invalid, Stored, id, pb, raw, time, word};
+
+impl Stored for Project {
+    type Message = pb::Project;
+    const NAME: &'static str = "project";
+
+    fn to_message(&self) -> pb::Project {
+        let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+        pb::Project {
+            id: raw(self.id.as_bytes()),
+            name: self.name.to_string(),
+            plan: self.plan.to_string(),
+            max_monitors: self.overrides.monitors,
+            min_every_ms: self.overrides.min_every.map(millis),
+            max_mails: self.overrides.mails,
+            trusted: self.trusted,
+            created_ms: self.created_at.as_millis(),
+        }
+    }
+
+    fn from_message(m: pb::Project) -> Result<Self, Invalid> {
+        Ok(Self {
+            id: id(&m.id, ProjectId::from_bytes)?,
+            name: ProjectName::parse(&m.name).map_err(Invalid::new)?,
+            plan: word(&m.plan)?,
+            overrides: Overrides {
+                monitors: m.max_monitors,
+                min_every: m.min_every_ms.map(Duration::from_millis),
+                mails: m.max_mails,
+            },
+            trusted: m.trusted,
+            created_at: time(m.created_ms),
+        })
+    }
+}
+
+/// Empty for `default`, so that its records stay readable by earlier formats.
+pub(super) fn field(project: ProjectId) -> Bytes {
+    match project.is_default() {
+        true => Bytes::new(),
+        false => raw(project.as_bytes()),
+    }
+}
+
+pub(super) fn read(field: &[u8]) -> Result<ProjectId, Invalid> {
+    match field.is_empty() {
+        true => Ok(ProjectId::DEFAULT),
+        false => id(field, ProjectId::from_bytes),
+    }
+}
