@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use http::{HeaderMap, header};
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::project::{DEFAULT_PROJECT, Project};
 use vigilmon_common::time::Time;
 
-use super::{Api, ApiError, Result};
-use crate::engine::{Actor, DEFAULT_PROJECT, Handle};
+use super::{Api, ApiError, Object, Result, not_found};
+use crate::engine::{Actor, Handle};
 use crate::store::{ApiTokenRecord, Role};
 use crate::web_sessions::SignedIn;
 
@@ -74,7 +75,13 @@ impl Gateway {
     }
 
     fn viewer(&self, user: SignedIn) -> Result<Viewer> {
+        let engine = self.0.engine.in_project(&user.token.project);
+        let engine = engine.ok_or(ApiError::Unauthenticated(
+            "this token's project was removed",
+        ))?;
         let viewer = Viewer {
+            project: engine.project(),
+            engine: Arc::new(engine),
             gateway: self.clone(),
             user: Arc::new(user),
         };
@@ -109,6 +116,10 @@ impl RequiredRole {
 pub(crate) struct Viewer {
     gateway: Gateway,
     user: Arc<SignedIn>,
+    /// Bound to the selected project.
+    engine: Arc<Handle>,
+    /// The selected project's settings when it was selected.
+    project: Arc<Project>,
 }
 
 impl Viewer {
@@ -127,24 +138,38 @@ impl Viewer {
     }
 
     pub(crate) fn project(&self) -> &str {
-        &self.user.token.project
+        self.project.name.as_str()
     }
 
-    /// The context for the project that a request selects. An empty name selects the token's project.
+    /// Whether the caller is an admin of `default`, who can act in every project.
+    pub(crate) fn is_operator(&self) -> bool {
+        self.role() == Role::Admin && self.token().project == DEFAULT_PROJECT
+    }
+
+    /// The context for the project that a request selects. An empty name keeps the current project.
     pub(crate) fn in_project(self, name: &str) -> Result<Self> {
         let own = self.project();
         if name.is_empty() || name == own {
             return Ok(self);
         }
-        Err(ApiError::Denied {
-            message: format!("this token is for project `{own}`"),
-            hint: "specify that project, or omit the project",
+        if !self.is_operator() {
+            return Err(ApiError::Denied {
+                message: format!("this token is for project `{own}`"),
+                hint: "specify that project, or omit the project",
+            });
+        }
+        let engine = self.engine.in_project(name);
+        let engine = engine.ok_or_else(|| not_found(Object::Project, name))?;
+        Ok(Self {
+            project: engine.project(),
+            engine: Arc::new(engine),
+            ..self
         })
     }
 
     pub(crate) fn has_role(&self, required: RequiredRole) -> bool {
         let granted = match self.role() {
-            Role::Admin if self.project() == DEFAULT_PROJECT => RequiredRole::Operator,
+            Role::Admin if self.is_operator() => RequiredRole::Operator,
             Role::Admin => RequiredRole::Admin,
             Role::Editor => RequiredRole::Editor,
             Role::Viewer => RequiredRole::Viewer,
@@ -190,7 +215,7 @@ impl Viewer {
     }
 
     fn engine(&self) -> &Handle {
-        &self.api().engine
+        &self.engine
     }
 
     fn actor(&self) -> Actor {

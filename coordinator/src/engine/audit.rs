@@ -6,7 +6,16 @@ use vigilmon_common::time::Time;
 use super::command::Actor;
 use crate::store::{AuditEntry, Change, HistoryRecord, PendingId};
 
-/// The change that records an action. `detail` carries no secret.
+/// Assigns the audit entries among `changes` to a project.
+pub(crate) fn assign(changes: &mut [Change], project: ProjectId) {
+    for change in changes {
+        if let Change::Record(HistoryRecord::Audit(entry)) = change {
+            entry.project = project;
+        }
+    }
+}
+
+/// The change that records an action, which must then be [`assign`]ed. `detail` has no secret.
 pub(crate) fn entry(
     by: &Actor,
     action: &str,

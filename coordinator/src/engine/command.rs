@@ -105,6 +105,7 @@ pub enum Object {
     Configuration,
     /// A token of the API.
     Token,
+    Project,
 }
 
 impl Object {
@@ -127,6 +128,7 @@ impl Object {
             Self::AgentToken => "agent token",
             Self::Configuration => "configuration",
             Self::Token => "token",
+            Self::Project => "project",
         }
     }
 }

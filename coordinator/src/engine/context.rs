@@ -3,25 +3,21 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use arc_swap::ArcSwap;
 use async_trait::async_trait;
-use tokio::sync::watch;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
 use vigilmon_common::id::{ChannelId, Epoch};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
 use super::applied::Applied;
-use super::directory::SharedDirectory;
 use super::dispatch::Dispatch;
 use super::events::Events;
-use super::incidents::SharedIncidents;
-use super::statuses::{MonitorStatuses, StatusCache};
+use super::projects::Projects;
+use super::statuses::StatusCache;
 use super::uptime::SharedUptime;
 use crate::metrics::Metrics;
 use crate::notify::Waiting;
@@ -88,14 +84,7 @@ pub(crate) struct EngineContext {
     pub(crate) applied: Applied,
     pub(crate) rows: Arc<RowIds>,
     pub(crate) notifier: Arc<dyn Notifier>,
-    /// What exists; who asks holds it for a look-up only.
-    pub(crate) directory: SharedDirectory,
-    /// Channels and routes as notifications are planned by; replaced whole.
-    pub(crate) routing: Arc<ArcSwap<Routing>>,
-    /// Incidents as last committed.
-    pub(crate) incidents: SharedIncidents,
-    /// How each monitor stands.
-    pub(crate) statuses: MonitorStatuses,
+    pub(crate) projects: Projects,
     /// The monitors that fail in some regions against the others; mostly none.
     pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
     /// What was observed and what was down in the last 90 days.
@@ -104,8 +93,6 @@ pub(crate) struct EngineContext {
     pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
     /// What watchers are told.
     pub(crate) events: Events,
-    /// Grows when something changed that a page may show.
-    pub(crate) changed: watch::Sender<u64>,
 }
 
 impl EngineContext {

@@ -1,5 +1,5 @@
-//! The directory: what exists, by id and by name. The fleet owner changes it after each commit;
-//! doors read it.
+//! A directory holds one project's resources, by ID and by name. The fleet owner changes it after each
+//! commit, and the API layer reads it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -8,7 +8,9 @@ use vigilmon_common::decide::View;
 use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::SkewTracker;
 use vigilmon_common::fleet::unjudged;
-use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, SessionId, SilenceId, TokenId};
+use vigilmon_common::id::{
+    AgentId, ChannelId, MonitorId, ProjectId, RouteId, SessionId, SilenceId, TokenId,
+};
 use vigilmon_common::incident::{AgentEvidence, Incident, Standing};
 use vigilmon_common::monitor::{self, Kind, Monitor};
 use vigilmon_common::name::{Name, Region};
@@ -24,13 +26,17 @@ use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 
 mod heartbeats;
+mod index;
+mod load;
 mod status_pages;
 
 pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
+use index::Entries;
+pub(crate) use index::{Index, Key};
 pub use status_pages::PublicPage;
 
 use super::command::{CommandError, Object};
-use crate::store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord, State};
+use crate::store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord};
 
 /// Fewest characters that stand for an agent's id.
 const ID_PREFIX_MIN: usize = 4;
@@ -82,6 +88,7 @@ pub struct AgentView {
 /// See the module.
 #[derive(Debug, Default)]
 pub struct Directory {
+    entries: Entries,
     monitors: HashMap<MonitorId, Arc<Monitor>>,
     names: BTreeMap<Name, MonitorId>,
     heartbeats: heartbeats::Heartbeats,
@@ -91,44 +98,25 @@ pub struct Directory {
     silences: Vec<Silence>,
     status_pages: status_pages::StatusPages,
     regions: BTreeMap<Region, RegionRecord>,
+    /// The regions of `default` that this project can use. Empty in `default` itself.
+    shared_regions: Arc<BTreeMap<Region, RegionRecord>>,
     agents: BTreeMap<AgentId, AgentView>,
     agent_tokens: HashMap<[u8; 32], AgentTokenRecord>,
     api_tokens: HashMap<[u8; 32], ApiTokenRecord>,
 }
 
 impl Directory {
-    /// What the store holds; no agent has a session.
-    #[must_use]
-    pub fn load(state: &State, now: Time) -> Self {
-        let mut directory = Self::default();
-        for monitor in state.monitors.values() {
-            directory.put_monitor(Arc::new(monitor.clone()));
+    /// An empty directory that records its keys in `index`.
+    pub(crate) fn new(project: ProjectId, index: &Index) -> Self {
+        let index = index.clone();
+        Self {
+            entries: Entries { project, index },
+            ..Self::default()
         }
-        for heartbeat in state.heartbeats.values() {
-            directory.put_heartbeat(Arc::new(heartbeat.clone()));
-        }
-        state
-            .ping_key
-            .iter()
-            .for_each(|key| directory.put_ping_key(key.clone()));
-        directory.channels = state.channels.clone();
-        directory.routes = state.routes.clone();
-        directory.silences = state.silences.values().cloned().collect();
-        directory.regions = state.regions.clone();
-        directory.load_status_pages(state);
-        for record in state.agents.values() {
-            directory.agents.insert(
-                record.id,
-                AgentView::lost(record.clone(), record.lost_at.unwrap_or(now)),
-            );
-        }
-        for token in state.agent_tokens.values() {
-            directory.agent_tokens.insert(token.digest, token.clone());
-        }
-        for token in state.api_tokens.values() {
-            directory.api_tokens.insert(token.digest, token.clone());
-        }
-        directory
+    }
+
+    pub(crate) const fn project(&self) -> ProjectId {
+        self.entries.project
     }
 
     /// A monitor by id or name.
@@ -163,11 +151,13 @@ impl Directory {
             self.names.remove(&former.spec.name);
         }
         self.names.insert(monitor.spec.name.clone(), monitor.id);
+        self.entries.add(Key::Monitor(monitor.id));
         self.monitors.insert(monitor.id, monitor);
     }
 
     pub(crate) fn remove_monitor(&mut self, id: MonitorId) {
         if let Some(former) = self.monitors.remove(&id) {
+            self.entries.remove(&Key::Monitor(id));
             self.names.remove(&former.spec.name);
         }
     }
@@ -285,10 +275,12 @@ impl Directory {
     }
 
     pub(crate) fn put_channel(&mut self, channel: Channel) {
+        self.entries.add(Key::Channel(channel.id));
         self.channels.insert(channel.id, channel);
     }
 
     pub(crate) fn remove_channel(&mut self, id: ChannelId) {
+        self.entries.remove(&Key::Channel(id));
         self.channels.remove(&id);
     }
 
@@ -316,18 +308,48 @@ impl Directory {
         self.routes.remove(&id);
     }
 
-    /// All regions.
+    /// The project's own regions.
     #[must_use]
     pub const fn regions(&self) -> &BTreeMap<Region, RegionRecord> {
         &self.regions
     }
 
+    /// The regions in which the project's monitors can run: its own, then the shared ones.
+    pub(crate) fn usable_regions(&self) -> impl Iterator<Item = &RegionRecord> {
+        self.regions.values().chain(self.shared_regions.values())
+    }
+
+    /// The IDs of [`Self::usable_regions`], sorted.
+    pub(crate) fn usable_region_ids(&self) -> Vec<Region> {
+        let mut ids: Vec<Region> = self.usable_regions().map(|r| r.region.clone()).collect();
+        ids.sort();
+        ids
+    }
+
+    pub(crate) fn shared_region_ids(&self) -> Vec<Region> {
+        self.shared_regions.keys().cloned().collect()
+    }
+
+    /// The regions that are not private. Only meaningful for `default`.
+    pub(crate) fn regions_to_share(&self) -> Arc<BTreeMap<Region, RegionRecord>> {
+        let mut shared = self.regions.clone();
+        shared.retain(|_, region| !region.private);
+        Arc::new(shared)
+    }
+
+    pub(crate) fn set_shared_regions(&mut self, shared: Arc<BTreeMap<Region, RegionRecord>>) {
+        self.shared_regions = shared;
+    }
+
     pub(crate) fn put_region(&mut self, region: RegionRecord) {
+        self.entries.add(Key::Region(region.region.clone()));
         self.regions.insert(region.region.clone(), region);
     }
 
     pub(crate) fn remove_region(&mut self, region: &Region) {
-        self.regions.remove(region);
+        if self.regions.remove(region).is_some() {
+            self.entries.remove(&Key::Region(region.clone()));
+        }
     }
 
     /// How people call a region.
@@ -336,6 +358,7 @@ impl Directory {
         let set = self
             .regions
             .get(region)
+            .or_else(|| self.shared_regions.get(region))
             .and_then(|r| r.display_name.clone());
         set.unwrap_or_else(|| region.display_name())
     }
@@ -465,6 +488,7 @@ impl Directory {
     }
 
     pub(crate) fn put_agent_token(&mut self, token: AgentTokenRecord) {
+        self.entries.add(Key::Secret(token.digest));
         self.agent_tokens.insert(token.digest, token);
     }
 
@@ -485,6 +509,7 @@ impl Directory {
     }
 
     pub(crate) fn put_api_token(&mut self, token: ApiTokenRecord) {
+        self.entries.add(Key::Secret(token.digest));
         self.api_tokens.insert(token.digest, token);
     }
 

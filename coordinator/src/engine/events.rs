@@ -24,13 +24,13 @@ const GIVEN_MAX: usize = 256;
 const WATCHERS_MAX: usize = 256;
 
 /// What watchers are told, to be committed with what it tells.
-pub(crate) fn change(body: Body) -> Change {
+pub(crate) fn change(project: ProjectId, body: Body) -> Change {
     Change::Record(HistoryRecord::Event(EventRecord {
         cursor: PendingId::START,
         at: body.timestamp,
         data: body.data.to_json(),
         event: body.event,
-        project: ProjectId::DEFAULT,
+        project,
     }))
 }
 

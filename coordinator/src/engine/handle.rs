@@ -21,6 +21,7 @@ mod door;
 mod heartbeats;
 mod observe;
 mod past;
+mod projects;
 mod provision;
 mod status_pages;
 mod uptime;
@@ -34,17 +35,21 @@ pub use uptime::{UptimeLately, Watched};
 
 use super::command::{Actor, CommandError, Object, OperatorAction, not_found, owner_of, send};
 use super::context::EngineContext;
-use super::directory::SharedDirectory;
-use super::fleet::{self, Command, Failure, Fleet};
+use super::directory::{Key, SharedDirectory};
+use super::fleet::{self, Command, Failure, ProjectFleet};
 use super::heartbeats::{HeartbeatMessage, Heartbeats};
 use super::owner::{ShardMessage, views};
+use super::projects::ProjectState;
 use crate::store::{AgentTokenRecord, ApiTokenRecord, Stores};
-use crate::token;
 
-/// The way into the engine; cheap to clone.
+/// Access to the engine, bound to one project. Cheap to clone.
+///
+/// Only the lookups of tokens, ping URLs and agents span all projects.
 #[derive(Clone)]
 pub struct Handle {
     pub(crate) context: EngineContext,
+    pub(crate) project: Arc<ProjectState>,
+    /// The project's directory.
     pub(crate) directory: SharedDirectory,
     pub(crate) owners: Arc<[mpsc::Sender<ShardMessage>]>,
     pub(crate) heartbeats: Heartbeats,
@@ -81,13 +86,13 @@ impl Handle {
     /// How each monitor stands: what lists sort and count by.
     #[must_use]
     pub fn statuses(&self) -> &super::statuses::MonitorStatuses {
-        &self.context.statuses
+        &self.project.statuses
     }
 
     /// A number that grows whenever a page may show something new.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {
-        self.context.changed.subscribe()
+        self.project.changed.subscribe()
     }
 
     // ---- tokens
@@ -95,28 +100,23 @@ impl Handle {
     /// The good API token that this text is.
     #[must_use]
     pub fn api_token(&self, text: &str) -> Option<ApiTokenRecord> {
-        let now = self.context.clock.now();
-        self.directory
-            .read()
-            .api_token(&token::digest(text), now)
-            .cloned()
+        self.api_token_of(&crate::token::digest(text))
     }
 
     /// The good API token with this digest.
     #[must_use]
     pub fn api_token_of(&self, digest: &[u8; 32]) -> Option<ApiTokenRecord> {
         let now = self.context.clock.now();
-        self.directory.read().api_token(digest, now).cloned()
+        let project = self.context.projects.owner(&Key::Secret(*digest));
+        project.directory.read().api_token(digest, now).cloned()
     }
 
     /// The good agent token that this text is.
     #[must_use]
     pub fn agent_token(&self, text: &str) -> Option<AgentTokenRecord> {
         let now = self.context.clock.now();
-        self.directory
-            .read()
-            .agent_token(&token::digest(text), now)
-            .cloned()
+        let (project, digest) = self.secret_owner(text);
+        project.directory.read().agent_token(&digest, now).cloned()
     }
 
     // ---- monitors
@@ -235,7 +235,15 @@ impl Handle {
         &self,
         of: Option<&[MonitorId]>,
     ) -> Result<HashMap<MonitorId, View>, CommandError> {
-        views(&self.owners, &self.directory, of).await
+        let own: Vec<MonitorId> = {
+            let directory = self.directory.read();
+            let is_own = |id: &MonitorId| directory.monitor_by_id(*id).is_some();
+            match of {
+                Some(ids) => ids.iter().copied().filter(is_own).collect(),
+                None => directory.monitors().map(|monitor| monitor.id).collect(),
+            }
+        };
+        views(&self.owners, &self.directory, Some(&own)).await
     }
 
     /// How one monitor stands.
@@ -295,14 +303,14 @@ impl Handle {
     /// # Errors
     /// There is none.
     pub fn incident(&self, id: IncidentId) -> Result<Arc<Incident>, CommandError> {
-        let found = self.context.incidents.get(id);
+        let found = self.project.incidents.get(id);
         found.ok_or_else(|| not_found(Object::Incident, &id.to_string()))
     }
 
     /// Incidents, open and closed lately, newest first.
     #[must_use]
     pub fn incidents(&self, only_open: bool) -> Vec<Arc<Incident>> {
-        let mut all = self.context.incidents.all();
+        let mut all = self.project.incidents.all();
         all.retain(|i| !only_open || i.is_open());
         all
     }
@@ -359,9 +367,11 @@ impl Handle {
     /// Has the fleet owner carry something out, and waits for its answer.
     async fn fleet<T: Send + 'static>(
         &self,
-        run: impl for<'a> FnOnce(&'a mut Fleet) -> BoxFuture<'a, Result<T, Failure>> + Send + 'static,
+        run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<T, Failure>>
+        + Send
+        + 'static,
     ) -> Result<T, CommandError> {
-        let (command, answer) = fleet::command(run);
+        let (command, answer) = fleet::command(&self.project, run);
         send(&self.fleet, command).await?;
         answer.await.map_err(|_| CommandError::stopping())?
     }

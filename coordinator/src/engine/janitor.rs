@@ -90,10 +90,14 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
         .drop_summaries_before(trusted - FIGURES_KEPT)
         .await?;
     history.drop_marks_before(trusted - FIGURES_KEPT).await?;
-    let old = context.incidents.all().into_iter().filter(|i| {
-        i.resolved_at
-            .is_some_and(|at| trusted.since(at) > CLOSED_KEPT)
-    });
+    let projects = context.projects.all();
+    let old = projects
+        .iter()
+        .flat_map(|project| project.incidents.all())
+        .filter(|i| {
+            i.resolved_at
+                .is_some_and(|at| trusted.since(at) > CLOSED_KEPT)
+        });
     let old: Vec<_> = old.collect();
     if old.is_empty() {
         return Ok(());
@@ -107,7 +111,11 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
     }
     context.stores.state.commit(changes).await?;
     for incident in old {
-        context.incidents.remove(incident.id);
+        context
+            .projects
+            .get(incident.project())
+            .incidents
+            .remove(incident.id);
     }
     Ok(())
 }

@@ -24,6 +24,7 @@ mod janitor;
 mod notifier;
 mod owner;
 mod pending_commit;
+mod projects;
 mod reroutes;
 mod start;
 mod statuses;
@@ -39,13 +40,13 @@ pub use configuration::{Configuration, Plan, Save, Wanted, WantedChannel, Wanted
 #[cfg(test)]
 pub(crate) use context::NoopNotifier;
 pub use context::Notifier;
+pub(crate) use directory::Key;
 pub use directory::{
     AgentState, AgentView, CREATED_BY, Directory, PingTarget, PublicPage, SharedDirectory,
     SlugRefusal,
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
-pub(crate) use fleet::DEFAULT_PROJECT;
 pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, OVERLAP_DEFAULT, OVERLAP_MAX};
 pub(crate) use handle::HandedOver;
 pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, Standing, UptimeLately, Watched};

@@ -8,6 +8,7 @@ use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::notify::{silenced, warnings};
 
 use super::context::Notifier;
+use super::directory::Key;
 use super::fleet;
 use super::handle::Handle;
 use super::heartbeats::HeartbeatMessage;
@@ -36,11 +37,12 @@ impl Notifier for Sender {
 #[async_trait]
 impl Channels for Handle {
     fn channel(&self, id: ChannelId) -> Option<Channel> {
-        self.directory().read().channels().get(&id).cloned()
+        let project = self.context.projects.owner(&Key::Channel(id));
+        project.directory.read().channels().get(&id).cloned()
     }
 
-    fn down_now(&self) -> Option<usize> {
-        let open = self.incidents(true);
+    fn down_in_project_of(&self, channel: &Channel) -> Option<usize> {
+        let open = self.in_project_of(channel.project).incidents(true);
         Some(open.iter().filter(|one| one.scope == Scope::Global).count())
     }
 
@@ -51,7 +53,8 @@ impl Channels for Handle {
     async fn disable(&self, id: ChannelId, why: String) {
         // Nobody waits for the answer: messages must not wait for the fleet. An error means that
         // the engine stops; the next attempt meets the same answer.
-        let (command, _) = fleet::command(move |fleet| {
+        let project = self.context.projects.owner(&Key::Channel(id));
+        let (command, _) = fleet::command(&project, move |fleet| {
             Box::pin(async move { fleet.disable_channel(id, why).await })
         });
         let _ = self.fleet.send(command).await;
@@ -59,7 +62,8 @@ impl Channels for Handle {
 
     async fn failing(&self, id: ChannelId, how: Option<String>) {
         // As above; the worker tells it again after the next start.
-        let (command, _) = fleet::command(move |fleet| {
+        let project = self.context.projects.owner(&Key::Channel(id));
+        let (command, _) = fleet::command(&project, move |fleet| {
             Box::pin(async move { fleet.channel_failing(id, how).await })
         });
         let _ = self.fleet.send(command).await;
@@ -76,8 +80,9 @@ impl Channels for Handle {
                 .await;
             return;
         }
+        let project = self.context.projects.owner(&Key::Channel(row.channel));
         let incident = match &row.subject {
-            RowSubject::Incident(id) => self.incident(*id).ok(),
+            RowSubject::Incident(id) => project.incidents.get(*id),
             RowSubject::Warning(_) | RowSubject::Test(_) => None,
         };
         let row = Box::new(row);
@@ -94,7 +99,7 @@ impl Channels for Handle {
                 let _ = self.owner(monitor).send(message).await;
             }
             Some(Subject::System(_)) => {
-                let (command, _) = fleet::command(move |fleet| {
+                let (command, _) = fleet::command(&project, move |fleet| {
                     Box::pin(async move { fleet.step_due(*row).await })
                 });
                 let _ = self.fleet.send(command).await;

@@ -125,7 +125,8 @@ impl Owner {
             armed: None,
             outvoted: Vec::new(),
         };
-        self.context
+        let project = self.context.projects.get(watched.monitor.project);
+        project
             .statuses
             .put([(watched.monitor.id, watched.summary)]);
         self.monitors.insert(watched.monitor.id, watched);
@@ -182,7 +183,9 @@ impl Owner {
         let ticket = self.store(&results).await?;
         let now = self.now();
         for result in &results {
-            out.seen = true;
+            if let Some(watched) = self.monitors.get(&result.result.monitor) {
+                out.changed(watched.monitor.project);
+            }
             let _ = self.decide(
                 result.result.monitor,
                 Input::Result(&result.result),
@@ -254,12 +257,14 @@ impl Owner {
         let Some(watched) = self.monitors.get_mut(&id) else {
             return Ok(());
         };
+        let project = watched.monitor.project;
         let answer = watched.state.on(input, now, &mut self.effects);
         for effect in self.effects.drain(..) {
             match effect {
                 Effect::CheckNow(check) => self.checks.push((id, check)),
                 Effect::Transition(mut incident) => {
-                    let directory = self.context.directory.read();
+                    let state = self.context.projects.get(project);
+                    let directory = state.directory.read();
                     directory.complete_evidence(&watched.monitor, &mut incident);
                     drop(directory);
                     let notify = &watched.monitor.spec.notify;
@@ -267,11 +272,10 @@ impl Owner {
                     watched.state.complete(committed);
                 }
                 Effect::Warning(warning) => {
-                    let notify = &watched.monitor.spec.notify;
-                    let told = out.warning(&self.context, (id, notify), &warning);
+                    let told = out.warning(&self.context, &watched.monitor, &warning);
                     watched.state.warned(&warning, told);
                 }
-                Effect::Status { .. } => out.seen = true,
+                Effect::Status { .. } => out.changed(project),
                 Effect::Save => {
                     out.save.insert(id);
                 }
@@ -279,7 +283,7 @@ impl Owner {
         }
         if watched.state.take_reason_change() {
             self.new_reasons.push(id);
-            out.seen = true;
+            out.changed(project);
         }
         watched.publish_outvoted(&self.context);
         let summary = watched.state.status_summary();
@@ -350,9 +354,15 @@ impl Owner {
         let incidents = changed.filter_map(|id| self.monitors.get(&id)?.state.incident());
         out.hand_over(&self.context, || {
             for incident in incidents {
-                self.context.incidents.put(incident.clone());
+                let project = self.context.projects.get(incident.project());
+                project.incidents.put(incident.clone());
             }
-            self.context.statuses.put(summaries);
+            for (id, summary) in summaries {
+                if let Some(watched) = self.monitors.get(&id) {
+                    let project = self.context.projects.get(watched.monitor.project);
+                    project.statuses.put([(id, summary)]);
+                }
+            }
         });
     }
 

@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
+use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{ActionKind, Incident, Refusal};
+use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
@@ -21,6 +22,7 @@ use vigilmon_runtime::fault;
 use super::audit;
 use super::command::{CommandError, Object, OperatorAction};
 use super::context::EngineContext;
+use super::directory::Key;
 use super::events;
 use crate::store::Change;
 
@@ -37,10 +39,10 @@ pub(crate) struct PendingCommit {
     pub(crate) changes: Vec<Change>,
     /// Answers, given after the commit.
     pub(crate) replies: Vec<Box<dyn FnOnce() + Send>>,
-    /// Whether something changed that a page may show.
-    pub(crate) seen: bool,
-    /// The routing when the first message was decided on.
-    first_routing: Option<Arc<Routing>>,
+    /// The projects in which something changed that a page may show.
+    changed: BTreeSet<ProjectId>,
+    /// The routing version when the first notification was planned.
+    first_routing: Option<u64>,
     /// Whether the monitor or heartbeat of an open incident was edited.
     has_edits: bool,
 }
@@ -60,11 +62,15 @@ pub(crate) fn views<T, V>(
 
 impl PendingCommit {
     /// What messages are decided by now.
-    pub(crate) fn routing(&mut self, context: &EngineContext) -> Arc<Routing> {
-        let routing = context.routing.load_full();
+    pub(crate) fn routing(&mut self, context: &EngineContext, project: ProjectId) -> Arc<Routing> {
         self.first_routing
-            .get_or_insert_with(|| Arc::clone(&routing));
-        routing
+            .get_or_insert_with(|| context.projects.routing_version());
+        context.projects.get(project).routing()
+    }
+
+    /// Wakes the project's pages after the commit.
+    pub(crate) fn changed(&mut self, project: ProjectId) {
+        self.changed.insert(project);
     }
 
     /// An incident made a transition: who is told, the event, the log line. Returns it as it is
@@ -83,12 +89,14 @@ impl PendingCommit {
             incident.told.clone_from(&before.told);
             incident.scheduled.clone_from(&before.scheduled);
         }
-        let directory = self.routing(context);
+        let project = incident.project();
+        let directory = self.routing(context, project);
         let mut next = || context.rows.next();
         let rows = plan(&mut incident, notify, &directory, now, &mut next);
         log_transition(&incident, &rows);
         let event = Body::of_transition(&incident, &directory.public_url);
-        self.changes.extend(event.map(events::change));
+        self.changes
+            .extend(event.map(|body| events::change(project, body)));
         self.rows.extend(rows);
         self.save.insert(id);
         self.put(incident)
@@ -98,10 +106,11 @@ impl PendingCommit {
     pub(crate) fn warning(
         &mut self,
         context: &EngineContext,
-        (id, notify): (MonitorId, &[ChannelId]),
+        monitor: &Monitor,
         warning: &Warning,
     ) -> Vec<ChannelId> {
-        let routing = self.routing(context);
+        let (id, notify) = (monitor.id, &monitor.spec.notify);
+        let routing = self.routing(context, monitor.project);
         let mut next = || context.rows.next();
         let rows = warnings::plan(warning, notify, &routing, &mut next);
         tracing::info!(
@@ -112,7 +121,7 @@ impl PendingCommit {
             "warning notifications queued"
         );
         let body = Body::of_warning(warning, &routing.public_url);
-        self.changes.push(events::change(body));
+        self.changes.push(events::change(monitor.project, body));
         let told = rows
             .iter()
             .filter(|row| !row.is_waiting())
@@ -120,7 +129,7 @@ impl PendingCommit {
             .collect();
         self.rows.extend(rows);
         self.save.insert(id);
-        self.seen = true;
+        self.changed(monitor.project);
         told
     }
 
@@ -150,8 +159,9 @@ impl PendingCommit {
         let answer = answer.and_then(|()| {
             let incident = self.incidents.last().ok_or_else(|| not_open(monitor))?;
             let object = format!("incident {}", incident.id);
-            let entry = audit::entry(&by, word, &object, "", "", now);
-            self.changes.push(entry);
+            let mut entries = [audit::entry(&by, word, &object, "", "", now)];
+            audit::assign(&mut entries, incident.project());
+            self.changes.extend(entries);
             Ok(incident.clone())
         });
         self.replies
@@ -175,7 +185,7 @@ impl PendingCommit {
             return None;
         };
         let mut incident = open.clone();
-        let directory = self.routing(context);
+        let directory = self.routing(context, incident.project());
         let rows = silenced::decide(row, &mut incident, notify, &directory, now, &mut || {
             context.rows.next()
         });
@@ -185,11 +195,11 @@ impl PendingCommit {
     }
 
     /// Adds the notifications that an open incident lacks after a configuration change. Returns the
-    /// incident if there are any, for the state that owns it.
+    /// incident if there are any, for the state that owns it. `routing` is from [`Self::routing`].
     pub(crate) fn reroute(
         &mut self,
         context: &EngineContext,
-        routing: &Arc<Routing>,
+        routing: &Routing,
         open: Option<&Incident>,
         notify: &[ChannelId],
         now: Time,
@@ -200,8 +210,6 @@ impl PendingCommit {
         if rows.is_empty() {
             return None;
         }
-        self.first_routing
-            .get_or_insert_with(|| Arc::clone(routing));
         tracing::info!(
             incident = %incident.id,
             notifications = rows.len(),
@@ -212,13 +220,13 @@ impl PendingCommit {
     }
 
     /// Notes an edit during an open incident, which a silence may no longer match.
-    pub(crate) fn incident_edited(&mut self) {
+    pub(crate) fn incident_edited(&mut self, project: ProjectId) {
         self.has_edits = true;
-        self.seen = true;
+        self.changed(project);
     }
 
     fn put(&mut self, incident: Incident) -> &Incident {
-        self.seen = true;
+        self.changed(incident.project());
         let place = self.incidents.len();
         self.incidents.push(incident);
         &self.incidents[place]
@@ -228,7 +236,6 @@ impl PendingCommit {
     pub(crate) fn row(&mut self, row: Row) {
         log_step(&row);
         self.rows.push(row);
-        self.seen = true;
     }
 
     /// What must last is committed in one batch: what was gathered, then incidents as they stand,
@@ -267,10 +274,18 @@ impl PendingCommit {
 
     /// What is on the disk may be told. `show` tells how all stands, once the incidents are known: nobody sees
     /// something down without its outage.
-    pub(crate) fn hand_over(self, context: &EngineContext, show: impl FnOnce()) {
+    pub(crate) fn hand_over(mut self, context: &EngineContext, show: impl FnOnce()) {
+        for row in &self.rows {
+            let owner = context.projects.owner(&Key::Channel(row.channel));
+            self.changed.insert(owner.id);
+        }
         for incident in self.incidents {
             context.uptime.incident(&incident);
-            context.incidents.put(incident);
+            context
+                .projects
+                .get(incident.project())
+                .incidents
+                .put(incident);
         }
         show();
         if !self.rows.is_empty() {
@@ -280,7 +295,7 @@ impl PendingCommit {
             if any_silenced
                 && self
                     .first_routing
-                    .is_some_and(|first| !Arc::ptr_eq(&first, &context.routing.load()))
+                    .is_some_and(|first| first != context.projects.routing_version())
             {
                 context.notifier.silence_ended();
             }
@@ -291,8 +306,8 @@ impl PendingCommit {
         for reply in self.replies {
             reply();
         }
-        if self.seen {
-            context.changed.send_modify(|n| *n += 1);
+        for project in self.changed {
+            context.projects.get(project).notify_pages();
         }
     }
 }

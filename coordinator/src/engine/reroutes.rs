@@ -2,7 +2,6 @@
 //! are in [`vigilmon_common::notify::reroute`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
@@ -20,7 +19,7 @@ pub(super) const POSTPONE: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct Reroutes {
     /// `None` after a start, because a crash may have interrupted a change.
-    seen: Option<Arc<Routing>>,
+    seen: Option<u64>,
     pending: BTreeSet<MonitorId>,
 }
 
@@ -29,14 +28,13 @@ impl Reroutes {
         self.pending.insert(id);
     }
 
-    /// Removes and returns what is pending. That includes all of `open` if the routing has changed.
+    /// Removes and returns what is pending. That includes all of `open` if any routing has changed.
     pub(super) fn take(
         &mut self,
-        routing: &Arc<Routing>,
+        routing_version: u64,
         open: impl Iterator<Item = MonitorId>,
     ) -> BTreeSet<MonitorId> {
-        let seen = self.seen.replace(Arc::clone(routing));
-        if seen.is_none_or(|seen| !Arc::ptr_eq(&seen, routing)) {
+        if self.seen.replace(routing_version) != Some(routing_version) {
             self.pending.extend(open);
         }
         std::mem::take(&mut self.pending)

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
 use tokio::sync::{mpsc, watch};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{AgentStatus, Constants};
@@ -15,7 +14,6 @@ use vigilmon_common::fleet::system;
 use vigilmon_common::incident::{IncidentLog, Subject};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
-use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -24,17 +22,15 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use super::applied::Applied;
 use super::command::owner_of;
 use super::context::{EngineContext, Notifier, RowIds};
-use super::directory::{Directory, SharedDirectory};
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments};
 use super::handle::{Answers, Handle};
 use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntime};
-use super::incidents::SharedIncidents;
 use super::janitor;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
+use super::projects::Projects;
 use super::reroutes::StoredOutbox;
-use super::statuses::MonitorStatuses;
 use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
 use crate::store::{State, Stores};
@@ -89,38 +85,30 @@ pub async fn start_with(
         // The clock may have been set back since.
         agent.lost_at = agent.lost_at.map(|at| at.min(now));
     }
-    let directory = SharedDirectory::new(Directory::load(&state, now));
     let uptime = SharedUptime::load(&options.stores, &state, now).await?;
-    let context = environment(&options, constants, &directory, &state, uptime);
+    let context = environment(&options, constants, &state, uptime, now);
     let (assignments, statuses) = assign(&state, now);
-    for (agent, view) in directory.write().agents_mut() {
-        view.monitors = assignments.count(*agent);
+    for project in context.projects.all() {
+        for (agent, view) in project.directory.write().agents_mut() {
+            view.monitors = assignments.count(*agent);
+        }
     }
-    let senders = start_owners(&context, &directory, &state, options.owners.max(1), tasks);
+    let senders = start_owners(&context, &state, options.owners.max(1), tasks);
     let quarantine = Quarantine::new(constants.quarantine, state.incidents.values());
     for owner in senders.iter() {
         owner
             .send(ShardMessage::Quarantined(quarantine.regions()))
             .await?;
     }
-    tell_start(&senders, &directory, statuses).await?;
+    tell_start(&senders, &context, statuses).await?;
     replay(&context, &senders, &state).await?;
 
     let (downtime_sender, downtime) = watch::channel(None);
-    let heartbeats = start_heartbeats(
-        &context,
-        &directory,
-        &state,
-        &options,
-        downtime_sender,
-        tasks,
-    )
-    .await?;
+    let heartbeats = start_heartbeats(&context, &state, &options, downtime_sender, tasks).await?;
 
     let (fleet_sender, fleet_mailbox) = mpsc::channel(FLEET_MAILBOX);
     let fleet = fleet(
         &context,
-        &directory,
         (&senders, &heartbeats),
         (assignments, quarantine),
         &state,
@@ -137,11 +125,10 @@ pub async fn start_with(
         Policy::Critical,
         janitor::run(context.clone(), tasks.stop_token()),
     );
-    let statuses = heartbeats.statuses.clone();
     tasks.spawn(
         "uptime marks",
         Policy::Critical,
-        uptime::run(context.clone(), statuses, tasks.stop_token()),
+        uptime::run(context.clone(), tasks.stop_token()),
     );
     tracing::info!(
         monitors = state.monitors.len(),
@@ -149,9 +136,11 @@ pub async fn start_with(
         incidents = state.incidents.values().filter(|i| i.is_open()).count(),
         "engine started"
     );
+    let project = Arc::clone(context.projects.default_project());
     Ok(Handle {
         context,
-        directory,
+        directory: project.directory.clone(),
+        project,
         owners: senders,
         heartbeats,
         fleet: fleet_sender,
@@ -163,14 +152,10 @@ pub async fn start_with(
 fn environment(
     options: &Options,
     constants: Constants,
-    directory: &SharedDirectory,
     state: &State,
     uptime: SharedUptime,
+    now: Time,
 ) -> EngineContext {
-    let names = state.regions.values();
-    let region_names = names
-        .filter_map(|r| Some((r.region.clone(), r.display_name.clone()?)))
-        .collect();
     let newest_row = state.rows.keys().max().copied().unwrap_or_default();
     // Settled rows are not in the state any more; each needed a commit, of which none makes so many.
     let newest_row = newest_row.max(state.commit.0 << ROWS_OF_A_COMMIT);
@@ -185,21 +170,10 @@ fn environment(
         applied: Applied::new(state.applied),
         rows: Arc::new(RowIds::above(newest_row)),
         notifier: Arc::clone(&options.notifier),
-        directory: directory.clone(),
-        routing: Arc::new(ArcSwap::from_pointee(Routing {
-            channels: state.channels.clone(),
-            routes: state.routes.clone(),
-            silences: state.silences.values().cloned().collect(),
-            region_names,
-            public_url: options.public_url.clone(),
-            epoch: state.epoch,
-        })),
-        incidents: SharedIncidents::load(&state.incidents),
+        projects: Projects::load(state, &options.public_url, now),
         events: Events::new(state.commit),
-        statuses: MonitorStatuses::default(),
         outvoted: Default::default(),
         uptime,
-        changed: watch::channel(0).0,
         probe_addresses: options.probe_addresses.clone(),
     }
 }
@@ -224,12 +198,11 @@ fn assign(state: &State, now: Time) -> (Assignments, Vec<AgentStatusChange>) {
 /// The shard owners, each with its monitors as they were.
 fn start_owners(
     context: &EngineContext,
-    directory: &SharedDirectory,
     state: &State,
     count: usize,
     tasks: &Supervisor,
 ) -> Arc<[mpsc::Sender<ShardMessage>]> {
-    let owners = adopt(context, directory, state, count, context.clock.now());
+    let owners = adopt(context, state, count, context.clock.now());
     let start = |owner: Owner| {
         let (sender, mailbox) = mpsc::channel(MAILBOX);
         let run = owner.run(mailbox, tasks.stop_token());
@@ -239,16 +212,11 @@ fn start_owners(
     owners.into_iter().map(start).collect()
 }
 
-fn adopt(
-    context: &EngineContext,
-    directory: &SharedDirectory,
-    stored: &State,
-    count: usize,
-    now: Time,
-) -> Vec<Owner> {
+fn adopt(context: &EngineContext, stored: &State, count: usize, now: Time) -> Vec<Owner> {
     let mut owners: Vec<Owner> = (0..count).map(|_| Owner::new(context.clone())).collect();
-    let (outbox, routing) = (StoredOutbox::new(stored), context.routing.load());
-    for monitor in directory.read().monitors() {
+    let outbox = StoredOutbox::new(stored);
+    for monitor in &all_monitors(context) {
+        let routing = context.projects.get(monitor.project).routing();
         let durable = stored.durables.get(&monitor.id).cloned();
         let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
         let rows = outbox.rows(state.incident());
@@ -258,10 +226,17 @@ fn adopt(
     owners
 }
 
+fn all_monitors(context: &EngineContext) -> Vec<Arc<Monitor>> {
+    let mut all = Vec::new();
+    for project in context.projects.all() {
+        all.extend(project.directory.read().monitors().cloned());
+    }
+    all
+}
+
 /// Heartbeats as they were, brought up to date by the pings above the last checkpoint.
 async fn start_heartbeats(
     context: &EngineContext,
-    directory: &SharedDirectory,
     state: &State,
     options: &Options,
     told: watch::Sender<Option<OwnDowntime>>,
@@ -271,15 +246,16 @@ async fn start_heartbeats(
     let heartbeats = Heartbeats {
         mailbox,
         in_flight: Default::default(),
-        statuses: Default::default(),
         intake: options.intake.clone(),
     };
     let mut owner = heartbeats::Owner::new(context.clone(), &heartbeats, told, options.bodies_max);
     let now = context.clock.now();
-    for heartbeat in directory.read().heartbeats() {
-        let durable = state.heartbeat_durables.get(&heartbeat.id);
-        let durable = durable.cloned().unwrap_or_default();
-        owner.adopt(heartbeat, durable, now);
+    for project in context.projects.all() {
+        for heartbeat in project.directory.read().heartbeats() {
+            let durable = state.heartbeat_durables.get(&heartbeat.id);
+            let durable = durable.cloned().unwrap_or_default();
+            owner.adopt(heartbeat, durable, now);
+        }
     }
     owner.rebuild_scheduled(&StoredOutbox::new(state), now);
     owner.begin(state.pinged, state.alive).await?;
@@ -295,7 +271,7 @@ async fn start_heartbeats(
 /// incident is made good here.
 async fn tell_start(
     senders: &[mpsc::Sender<ShardMessage>],
-    directory: &SharedDirectory,
+    context: &EngineContext,
     statuses: Vec<AgentStatusChange>,
 ) -> anyhow::Result<()> {
     let mut changes: Vec<Vec<AgentStatusChange>> = senders.iter().map(|_| Vec::new()).collect();
@@ -309,8 +285,7 @@ async fn tell_start(
     for (owner, changes) in senders.iter().zip(changes) {
         owner.send(ShardMessage::AgentStatus(changes)).await?;
     }
-    let monitors: Vec<Arc<Monitor>> = directory.read().monitors().cloned().collect();
-    for monitor in monitors {
+    for monitor in all_monitors(context) {
         let owner = &senders[owner_of(monitor.id, senders.len())];
         owner.send(ShardMessage::Saved(monitor)).await?;
     }
@@ -345,7 +320,12 @@ async fn replay(
     }
     if count > 0 {
         // All have committed what followed, before one of them moves the mark.
-        views(senders, &context.directory, Some(&[])).await?;
+        views(
+            senders,
+            &context.projects.default_project().directory,
+            Some(&[]),
+        )
+        .await?;
         tracing::info!(results = count, "stored results replayed");
     }
     Ok(())
@@ -353,7 +333,6 @@ async fn replay(
 
 fn fleet(
     context: &EngineContext,
-    directory: &SharedDirectory,
     (senders, heartbeats): (&Arc<[mpsc::Sender<ShardMessage>]>, &Heartbeats),
     (assignments, quarantine): (Assignments, Quarantine),
     state: &State,
@@ -392,7 +371,6 @@ fn fleet(
     }
     Fleet::new(
         context.clone(),
-        directory.clone(),
         Arc::clone(senders),
         heartbeats.mailbox.clone(),
         assignments,

@@ -19,7 +19,6 @@ use vigilmon_common::uptime::retention::CLOCK_JUMP;
 use vigilmon_common::uptime::{IN_MEMORY, Judged, UptimeLog, outages, until_next_mark};
 
 use super::context::EngineContext;
-use super::statuses::HeartbeatStatuses;
 use crate::store::{State, StoreError, Stores};
 
 /// How often it is looked whether the agents are back.
@@ -62,16 +61,12 @@ impl SharedUptime {
 }
 
 /// Runs until `stop`. A storage error ends the process.
-pub(crate) async fn run(
-    context: EngineContext,
-    heartbeats: HeartbeatStatuses,
-    stop: CancellationToken,
-) -> anyhow::Result<()> {
+pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
     let mut previous = context.clock.now();
     let marking = async {
         agents_are_back(&context).await;
         loop {
-            let marked = mark(&context, &heartbeats).await?;
+            let marked = mark(&context).await?;
             if previous.since(marked) > CLOCK_JUMP {
                 reload(&context, marked).await?;
             }
@@ -88,7 +83,8 @@ pub(crate) async fn run(
 /// Restores the past that the in-memory log discarded as too old while the clock was ahead.
 /// Ongoing spans are never discarded, so they are left to their owners.
 async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
-    let incidents = context.incidents.all();
+    let projects = context.projects.all();
+    let incidents: Vec<_> = projects.iter().flat_map(|it| it.incidents.all()).collect();
     context.stores.settle().await?;
     let mut marks = context.stores.history.marks(now - IN_MEMORY).await?;
     marks.extend(incidents.iter().flat_map(|incident| outages(incident)));
@@ -103,13 +99,13 @@ async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
 async fn agents_are_back(context: &EngineContext) {
     let began = context.clock.monotonic();
     let awaited: HashSet<AgentId> = {
-        let directory = context.directory.read();
+        let directory = context.projects.default_project().directory.read();
         let agents = directory.agents().values().map(|agent| &agent.record);
         let had_session = agents.filter(|one| one.lost_at.is_none() && one.revoked_at.is_none());
         had_session.map(|one| one.id).collect()
     };
     let is_back = || {
-        let directory = context.directory.read();
+        let directory = context.projects.default_project().directory.read();
         let agents = directory.agents();
         let mut awaited = awaited.iter().filter_map(|id| agents.get(id));
         awaited.all(|agent| agent.session.is_some() || agent.record.revoked_at.is_some())
@@ -120,12 +116,9 @@ async fn agents_are_back(context: &EngineContext) {
 }
 
 /// Marks the present minute; first on the disk, then in memory. Returns the time that it marked.
-pub(crate) async fn mark(
-    context: &EngineContext,
-    heartbeats: &HeartbeatStatuses,
-) -> Result<Time, StoreError> {
+pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     let now = context.clock.now();
-    let all = judged(context, heartbeats);
+    let all = judged(context);
     let marks = context.uptime.read().marks(&all, now);
     context.stores.history.mark(&marks).await?;
     context.uptime.write().marked(&marks, &all, now);
@@ -133,12 +126,14 @@ pub(crate) async fn mark(
 }
 
 /// How all that exists stands.
-fn judged(context: &EngineContext, heartbeats: &HeartbeatStatuses) -> HashMap<MonitorId, Judged> {
-    let monitors = context.statuses.read();
-    let monitors = monitors.iter().map(|(id, one)| (*id, of_monitor(one)));
-    let mut all: HashMap<_, _> = monitors.collect();
-    let heartbeats = heartbeats.read();
-    all.extend(heartbeats.iter().map(|(id, one)| (*id, of_heartbeat(one))));
+fn judged(context: &EngineContext) -> HashMap<MonitorId, Judged> {
+    let mut all = HashMap::new();
+    for project in context.projects.all() {
+        let monitors = project.statuses.read();
+        all.extend(monitors.iter().map(|(id, one)| (*id, of_monitor(one))));
+        let heartbeats = project.heartbeat_statuses.read();
+        all.extend(heartbeats.iter().map(|(id, one)| (*id, of_heartbeat(one))));
+    }
     all
 }
 

@@ -206,7 +206,7 @@ impl Pings {
         if !is_slug(slug) {
             return Err(malformed(BAD_SLUG));
         }
-        let error = match self.0.access.create_heartbeat(slug, &self.0.key).await {
+        let error = match self.0.access.create_heartbeat(key, slug, &self.0.key).await {
             Ok(target) => return Ok((target, true)),
             Err(error) => error,
         };

@@ -52,6 +52,11 @@ pub trait Channels: Send + Sync {
         None
     }
 
+    /// Like [`Self::down_now`], but only in the channel's project.
+    fn down_in_project_of(&self, _channel: &Channel) -> Option<usize> {
+        self.down_now()
+    }
+
     /// A number for a new row.
     fn next_row(&self) -> u64;
 
@@ -411,7 +416,9 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
             let attempt = Attempt {
                 rows,
                 copy_of: copies_of(&*shared.channels, rows),
-                down_now: is_digest.then(|| shared.channels.down_now()).flatten(),
+                down_now: is_digest
+                    .then(|| shared.channels.down_in_project_of(&channel))
+                    .flatten(),
             };
             let mut met = shared.senders.send(&channel, &attempt, at).await;
             if is_digest {

@@ -111,6 +111,24 @@ pub enum Change {
     Settled(PendingId),
 }
 
+impl Change {
+    /// The project of the resource that this change saves, if users configure such resources.
+    pub(crate) fn resource_owner(&self) -> Option<ProjectId> {
+        match self {
+            Self::PutMonitor(it) => Some(it.project),
+            Self::PutHeartbeat(it) => Some(it.project),
+            Self::PutChannel(it) => Some(it.project),
+            Self::PutRoute(it) => Some(it.project),
+            Self::PutSilence(it) => Some(it.project),
+            Self::PutStatusPage(it) => Some(it.project),
+            Self::PutRegion(it) => Some(it.project),
+            Self::PutAgentToken(it) => Some(it.project),
+            Self::PutPingKey(it) => Some(it.project),
+            _ => None,
+        }
+    }
+}
+
 /// Everything that the state store keeps, save records on their way to the history.
 #[derive(Clone, Debug, PartialEq)]
 pub struct State {

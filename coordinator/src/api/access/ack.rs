@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::ack;
 
-use crate::engine::{Actor, CommandError, Handle};
+use crate::engine::{Actor, CommandError, Handle, Key};
 use crate::secret::SecretKey;
 
 /// Reads and acknowledges the one incident that a link refers to.
@@ -41,11 +41,11 @@ impl AckAccess {
     pub(crate) fn verify(&self, token: &str) -> Result<AckLink, InvalidLink> {
         let ids = ack::verify(token, |text| self.key.derive(text));
         let (incident, channel) = ids.ok_or(InvalidLink::Unknown)?;
-        let incident = self.engine.incident(incident).ok();
+        let engine = self.engine.in_owner_of(&Key::Channel(channel));
+        let channel = engine.directory().read().channels().get(&channel).cloned();
+        let incident = engine.incident(incident).ok();
         let incident = incident.filter(|it| it.is_open());
         let incident = incident.ok_or(InvalidLink::Resolved)?;
-        let directory = self.engine.directory().read();
-        let channel = directory.channels().get(&channel);
         let name = format!("link in {}", channel.ok_or(InvalidLink::Unknown)?.name);
         let actor = Actor { name };
         Ok(AckLink { incident, actor })
@@ -53,6 +53,7 @@ impl AckAccess {
 
     pub(crate) async fn acknowledge(&self, link: AckLink) -> Result<Incident, CommandError> {
         let (by, id) = (link.actor, link.incident.id);
-        self.engine.acknowledge(by, id, String::new()).await
+        let engine = self.engine.in_project_of(link.incident.project());
+        engine.acknowledge(by, id, String::new()).await
     }
 }

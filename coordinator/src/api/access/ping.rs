@@ -7,7 +7,7 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::id::MonitorId;
 
-use crate::engine::{Actor, CREATED_BY};
+use crate::engine::{Actor, CREATED_BY, Key};
 pub(crate) use crate::engine::{
     CommandError, InFlightPing, IntakeStatus, PingRefusal, PingRequest, PingTarget, SlugRefusal,
 };
@@ -44,9 +44,10 @@ impl PingAccess {
         &self.engine().metrics().heartbeats.pings
     }
 
-    /// Creates the heartbeat for a slug. `key` encrypts its ping token.
+    /// Creates the heartbeat for a slug in the project of `ping_key`. `key` encrypts its ping token.
     pub(crate) async fn create_heartbeat(
         &self,
+        ping_key: &str,
         slug: &str,
         key: &SecretKey,
     ) -> Result<PingTarget, CommandError> {
@@ -59,7 +60,16 @@ impl PingAccess {
             ..HeartbeatDraft::default()
         };
         let (by, (_, token)) = (Actor::slug_ping(), token::for_pings(key));
-        let created = self.engine().create_heartbeat(by, draft, token).await?;
+        let digest = token::digest(ping_key);
+        let engine = self.engine().in_owner_of(&Key::Secret(digest));
+        // A key that was rotated meanwhile must not create a heartbeat in `default`.
+        if engine.ping_key().is_none_or(|key| key.digest != digest) {
+            return Err(CommandError::Refused {
+                message: SlugRefusal::UnknownKey.to_string(),
+                hint: String::new(),
+            });
+        }
+        let created = engine.create_heartbeat(by, draft, token).await?;
         Ok(PingTarget {
             id: created.id,
             post_only: created.spec.post_only,

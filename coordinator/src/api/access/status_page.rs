@@ -7,6 +7,7 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::uptime::Daily;
 use vigilmon_runtime::clock::SharedClock;
 
+use crate::engine::{Handle, Key};
 pub(crate) use crate::engine::{PublicPage, Standing};
 
 access! {
@@ -17,33 +18,44 @@ access! {
 impl StatusPageAccess {
     delegate! {
         pub(crate) fn clock() -> &SharedClock;
-        pub(crate) fn changes() -> watch::Receiver<u64>;
     }
 
-    /// Finds a page by ID or slug.
+    /// Finds a page of any project by ID or slug.
     pub(crate) fn find(&self, reference: &str) -> Option<Arc<PublicPage>> {
-        let directory = self.engine().directory().read();
-        directory.status_page(reference).cloned()
+        let by_id = reference.parse().ok().map(Key::StatusPage);
+        let mut keys = by_id.into_iter().chain([Key::Slug(reference.to_owned())]);
+        keys.find_map(|key| self.engine().in_owner_of(&key).status_page(reference).ok())
     }
 
-    /// Finds a page by its custom domain.
+    /// Finds a page of any project by its custom domain.
     pub(crate) fn find_by_host(&self, host: &str) -> Option<Arc<PublicPage>> {
-        let directory = self.engine().directory().read();
+        let engine = self.engine().in_owner_of(&Key::host(host));
+        let directory = engine.directory().read();
         directory.status_page_of_host(host).cloned()
     }
 
     pub(crate) fn exists(&self, id: StatusPageId) -> bool {
-        let directory = self.engine().directory().read();
+        let engine = self.engine().in_owner_of(&Key::StatusPage(id));
+        let directory = engine.directory().read();
         directory.status_pages().contains_key(&id)
+    }
+
+    /// A counter that is incremented whenever the page may have changed.
+    pub(crate) fn changes(&self, public: &PublicPage) -> watch::Receiver<u64> {
+        self.project_of(public).changes()
     }
 
     /// The status of each entry, or `None` for one that was deleted.
     pub(crate) fn standing(&self, public: &PublicPage) -> Vec<Option<Standing>> {
-        self.engine().standing(&public.page.watched())
+        self.project_of(public).standing(&public.page.watched())
     }
 
     /// The daily uptime of each entry, or `None` for one that was deleted.
     pub(crate) fn daily(&self, public: &PublicPage, days: u32) -> Vec<Option<Daily>> {
-        self.engine().daily(&public.page.watched(), days)
+        self.project_of(public).daily(&public.page.watched(), days)
+    }
+
+    fn project_of(&self, public: &PublicPage) -> Handle {
+        self.engine().in_project_of(public.page.project)
     }
 }

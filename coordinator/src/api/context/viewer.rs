@@ -1,4 +1,4 @@
-//! What every role can read. Methods that take an ID do not check which project it belongs to.
+//! What every role can read in the selected project.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;

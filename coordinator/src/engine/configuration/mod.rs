@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft};
-use vigilmon_common::id::{ChannelId, MonitorId, RouteId, StatusPageId};
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId, RouteId, StatusPageId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::{Name, Region};
@@ -47,8 +47,12 @@ pub struct Configuration {
     pub silences: Vec<Silence>,
     /// Status pages.
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
-    /// Regions.
+    /// The project's own regions.
     pub regions: BTreeMap<Region, RegionRecord>,
+    /// The regions of `default` that this project can use.
+    pub shared_regions: Vec<Region>,
+    /// The project that all of this belongs to.
+    pub project: ProjectId,
 }
 
 impl Configuration {
@@ -229,6 +233,8 @@ impl Directory {
                 .map(|one| (one.page.id, one.page.clone()))
                 .collect(),
             regions: self.regions().clone(),
+            shared_regions: self.shared_region_ids(),
+            project: self.project(),
         }
     }
 
@@ -268,6 +274,12 @@ impl Directory {
             enter(b'g', one.region.as_str().as_bytes(), 0);
             let shown = one.display_name.as_deref().unwrap_or_default();
             enter(b'd', shown.as_bytes(), 0);
+        }
+        for region in self.shared_region_ids() {
+            enter(b'u', region.as_str().as_bytes(), 0);
+        }
+        if !self.project().is_default() {
+            enter(b'p', self.project().as_bytes(), 0);
         }
         let digest = hash.finalize();
         digest[..8].iter().map(|b| format!("{b:02x}")).collect()

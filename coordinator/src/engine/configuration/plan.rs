@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
-use vigilmon_common::id::{ChannelId, MonitorId, ProjectId, RouteId, SilenceId};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
@@ -183,6 +183,7 @@ impl Planner<'_> {
     fn regions(&mut self, wanted: &[WantedRegion]) -> Vec<Region> {
         let existing = &self.input.on.regions;
         let mut known: BTreeSet<Region> = existing.keys().cloned().collect();
+        known.extend(self.input.on.shared_regions.iter().cloned());
         let mut seen = BTreeSet::new();
         for (index, one) in wanted.iter().enumerate() {
             let at = format!("regions[{index}]");
@@ -214,8 +215,8 @@ impl Planner<'_> {
                 display_name: Some(composed(&one.display_name).into_owned())
                     .filter(|name| !name.is_empty()),
                 created_at: former.as_ref().map_or(self.input.now, |f| f.created_at),
-                project: ProjectId::DEFAULT,
-                private: false,
+                project: self.input.on.project,
+                private: former.as_ref().is_some_and(|f| f.private),
             };
             if former.as_ref() == Some(&record) {
                 self.out.unchanged += 1;
@@ -259,7 +260,7 @@ impl Planner<'_> {
                 disabled: former.and_then(|f| f.disabled.clone()),
                 created_at: former.map_or(self.input.now, |f| f.created_at),
                 version: former.map_or(1, |f| f.version),
-                project: ProjectId::DEFAULT,
+                project: self.input.on.project,
             };
             channels.names.insert(name, id);
             channels.all.insert(id, channel);
@@ -337,6 +338,7 @@ impl Planner<'_> {
                 self.twice(&at, route.name.as_str());
                 continue;
             }
+            route.project = self.input.on.project;
             let mut stored = self.input.on.routes.values();
             let former = stored.find(|r| r.name == route.name).cloned();
             if let Some(former) = &former {

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, slug, slug_taken};
+use vigilmon_common::heartbeat::{
+    Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken, slug, slug_taken,
+};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::name::{Name, composed};
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::time::Time;
 
-use super::{Directory, by_reference};
+use super::{Directory, Key, by_reference};
 use crate::engine::command::Object;
 use crate::store::PingKeyRecord;
 
@@ -220,14 +222,34 @@ impl Directory {
     }
 
     pub(crate) fn put_heartbeat(&mut self, heartbeat: Arc<Heartbeat>) {
+        // A token that stays must be found at all times, so new keys are added first.
+        for token in &heartbeat.tokens {
+            self.entries.add(Key::Secret(token.digest));
+        }
+        self.remove_ping_tokens(heartbeat.id, &heartbeat.tokens);
         self.heartbeats.put(heartbeat);
     }
 
     pub(crate) fn remove_heartbeat(&mut self, id: MonitorId) {
+        self.remove_ping_tokens(id, &[]);
         self.heartbeats.remove(id);
     }
 
+    fn remove_ping_tokens(&self, id: MonitorId, except: &[PingToken]) {
+        let tokens = self
+            .heartbeat_by_id(id)
+            .into_iter()
+            .flat_map(|it| &it.tokens);
+        for token in tokens.filter(|token| except.iter().all(|it| it.digest != token.digest)) {
+            self.entries.remove(&Key::Secret(token.digest));
+        }
+    }
+
     pub(crate) fn put_ping_key(&mut self, key: PingKeyRecord) {
+        if let Some(former) = &self.heartbeats.key {
+            self.entries.remove(&Key::Secret(former.digest));
+        }
+        self.entries.add(Key::Secret(key.digest));
         self.heartbeats.key = Some(key);
     }
 }

@@ -8,7 +8,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 
-use super::Directory;
+use super::{Directory, Key};
 use crate::store::State;
 
 /// A status page with its posts.
@@ -38,16 +38,13 @@ impl StatusPages {
 }
 
 impl Directory {
-    pub(super) fn load_status_pages(&mut self, state: &State) {
-        for page in state.status_pages.values() {
-            let mut page = page.clone();
-            page.entries
-                .retain(|entry| self.watched_name(entry.watched).is_some());
-            let posts = state.posts.range((page.id, 0)..=(page.id, u64::MAX));
-            let posts = posts.map(|(_, post)| post.clone()).collect();
-            let one = PublicPage { page, posts };
-            self.status_pages.put(one);
-        }
+    pub(super) fn load_status_page(&mut self, page: &StatusPage, state: &State) {
+        let mut page = page.clone();
+        page.entries
+            .retain(|entry| self.watched_name(entry.watched).is_some());
+        let posts = state.posts.range((page.id, 0)..=(page.id, u64::MAX));
+        let posts = posts.map(|(_, post)| post.clone()).collect();
+        self.put_public_page(PublicPage { page, posts });
     }
 
     /// What a monitor or heartbeat is called.
@@ -114,11 +111,37 @@ impl Directory {
     }
 
     pub(crate) fn put_public_page(&mut self, one: PublicPage) {
+        let keys = keys(&one.page);
+        self.remove_page_keys(one.page.id, &keys);
+        keys.into_iter().for_each(|key| self.entries.add(key));
         self.status_pages.put(one);
     }
 
+    /// Removes a page's keys from the index. `apply` may already have moved a key to another page.
+    fn remove_page_keys(&self, id: StatusPageId, except: &[Key]) {
+        let Some(former) = self.status_pages.pages.get(&id) else {
+            return;
+        };
+        let has_moved = |key: &Key| match key {
+            Key::Host(host) => self.status_pages.by_host.get(host) != Some(&id),
+            _ => false,
+        };
+        for key in keys(&former.page) {
+            if !except.contains(&key) && !has_moved(&key) {
+                self.entries.remove(&key);
+            }
+        }
+    }
+
     pub(crate) fn remove_status_page(&mut self, id: StatusPageId) {
+        self.remove_page_keys(id, &[]);
         self.status_pages.pages.remove(&id);
         self.status_pages.by_host.retain(|_, of| *of != id);
     }
+}
+
+fn keys(page: &StatusPage) -> Vec<Key> {
+    let mut keys = vec![Key::StatusPage(page.id), Key::Slug(page.slug.to_string())];
+    keys.extend(page.host.as_deref().map(Key::host));
+    keys
 }

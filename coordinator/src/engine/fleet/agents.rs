@@ -5,20 +5,20 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use vigilmon_common::decide::AgentStatus;
 use vigilmon_common::fleet::presence;
-use vigilmon_common::id::{AgentId, ProjectId, SessionId};
+use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::session::assignment::Snapshot;
 use vigilmon_common::time::Time;
 
 use super::assign::Reassigned;
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::command::{Arrival, CommandError};
 use crate::engine::directory::AgentView;
 use crate::engine::dispatch::ToAgent;
 use crate::store::{AgentRecord, Change};
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn connect(
         &mut self,
         arrival: Arrival,
@@ -75,7 +75,7 @@ impl Fleet {
 
     fn record(&self, arrival: &Arrival, former: Option<&AgentView>, now: Time) -> AgentRecord {
         AgentRecord {
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
             id: arrival.agent(),
             name: arrival.name.clone(),
             region: arrival.region.clone(),

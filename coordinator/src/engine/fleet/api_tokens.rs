@@ -11,14 +11,11 @@ use vigilmon_common::name::is_same;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::store::{ApiTokenRecord, Change, Role};
 use crate::token;
-
-/// The project that exists from the start.
-pub(crate) const DEFAULT_PROJECT: &str = "default";
 
 /// A token that is to be made.
 #[derive(Clone, Debug)]
@@ -43,7 +40,7 @@ impl NewApiToken {
     }
 }
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn create_api_token(
         &mut self,
         by: &Actor,
@@ -60,7 +57,7 @@ impl Fleet {
             id: TokenId::new(at, bytes),
             digest: token::digest(&secret),
             role: new.role,
-            project: DEFAULT_PROJECT.to_owned(),
+            project: self.project_name(),
             label: new.label,
             created_at: now,
             expires_at: new.ttl.map(|ttl| now + ttl),
@@ -85,7 +82,12 @@ impl Fleet {
         }
         let is_admin = |t: &&ApiTokenRecord| t.role == Role::Admin && t.is_good(now);
         let others = all.iter().filter(is_admin).filter(|t| t.id != record.id);
-        if record.role == Role::Admin && record.is_good(now) && others.count() == 0 {
+        // Operators can always administer the other projects.
+        if self.project.id.is_default()
+            && record.role == Role::Admin
+            && record.is_good(now)
+            && others.count() == 0
+        {
             return Err(CommandError::Refused {
                 message: format!(
                     "token {} is the last valid admin token and is required to administer this \

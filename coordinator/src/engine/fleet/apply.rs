@@ -8,9 +8,8 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::time::Time;
 
-use super::api_tokens::DEFAULT_PROJECT;
 use super::references::reference_changes;
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
 use crate::engine::configuration::{Plan, Save};
@@ -18,18 +17,21 @@ use crate::engine::heartbeats::HeartbeatMessage;
 use crate::engine::owner::ShardMessage;
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     /// Nothing is checked again: the mark says that what the plan was made on still is.
     pub(crate) async fn apply_plan(&mut self, by: &Actor, mut plan: Plan) -> Result<(), Failure> {
         if self.directory.read().configuration_etag() != plan.etag {
             return Err(CommandError::Conflict {
                 object: Object::Configuration,
-                reference: DEFAULT_PROJECT.to_owned(),
+                reference: self.project_name(),
             }
             .into());
         }
         if plan.is_empty() {
             return Ok(());
+        }
+        for save in &plan.status_pages {
+            self.context.projects.check_unique(&save.now)?;
         }
         for save in plan
             .silences
@@ -80,7 +82,7 @@ impl Fleet {
             by,
             action,
             "configuration",
-            DEFAULT_PROJECT,
+            &self.project_name(),
             "with secrets",
             now,
         );
@@ -139,7 +141,10 @@ impl Fleet {
         }
         directory.put_references(&plan.references);
         drop(directory);
-        self.publish_directory();
+        match plan.regions.is_empty() {
+            true => self.publish_directory(),
+            false => self.publish_regions(),
+        }
     }
 }
 

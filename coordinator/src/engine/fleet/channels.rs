@@ -1,21 +1,18 @@
 //! Commands on channels.
 
-use std::sync::Arc;
-
-use vigilmon_common::fleet::system::cause_key;
-use vigilmon_common::id::{ChannelId, ProjectId};
+use vigilmon_common::fleet::system::project_key;
+use vigilmon_common::id::ChannelId;
 use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
-use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
 use crate::store::{Change, DeliveryRecord};
@@ -42,7 +39,7 @@ fn row_again(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
     })
 }
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn create_channel(
         &mut self,
         by: &Actor,
@@ -67,7 +64,7 @@ impl Fleet {
             disabled: None,
             created_at: now,
             version: 1,
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
         };
         self.save_channel(by, "channel.create", channel).await
     }
@@ -110,7 +107,7 @@ impl Fleet {
 
     /// Nothing will say that a channel of this name works again: what is open about it ends.
     async fn no_longer_failing(&mut self, name: &Name, now: Time) -> Result<(), Failure> {
-        let key = cause_key(ReasonCode::ChannelFailing, name.as_str());
+        let key = project_key(self.project.id, ReasonCode::ChannelFailing, name.as_str());
         self.close_system(&key, now).await
     }
 
@@ -231,25 +228,6 @@ impl Fleet {
         self.publish_directory();
         self.context.notifier.channel_changed(&channel);
         Ok(channel)
-    }
-
-    /// What notifications are planned by follows what exists.
-    pub(super) fn publish_directory(&self) {
-        let directory = self.directory.read();
-        let names = directory.regions().values();
-        let region_names = names
-            .filter_map(|r| Some((r.region.clone(), r.display_name.clone()?)))
-            .collect();
-        self.context.routing.store(Arc::new(Routing {
-            channels: directory.channels().clone(),
-            routes: directory.routes().clone(),
-            silences: directory.silences().to_vec(),
-            region_names,
-            public_url: self.public_url.clone(),
-            epoch: self.context.epoch,
-        }));
-        drop(directory);
-        self.changed();
     }
 
     fn find_channel(&self, reference: &str) -> Result<Channel, CommandError> {

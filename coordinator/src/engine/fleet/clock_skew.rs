@@ -11,7 +11,7 @@ use vigilmon_common::id::AgentId;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::Handle;
 
 impl Handle {
@@ -24,7 +24,7 @@ impl Handle {
     }
 }
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(super) async fn review_clock_skew(&mut self, now: Time) -> Result<(), Failure> {
         let skewed = self.skewed_agents(now);
         let joined = skewed

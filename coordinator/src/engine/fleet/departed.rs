@@ -10,12 +10,12 @@ use vigilmon_common::id::AgentId;
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::directory::{AgentView, Directory};
 use crate::engine::owner::ShardMessage;
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     /// Stores a disconnection time for agents that were connected when the coordinator crashed and
     /// have not returned. Without it, every restart would treat them as just disconnected.
     pub(super) async fn record_departures(&self, now: Time) -> Result<(), Failure> {

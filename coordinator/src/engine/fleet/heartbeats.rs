@@ -12,7 +12,7 @@ use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
 use crate::engine::heartbeats::HeartbeatMessage;
@@ -21,7 +21,7 @@ use crate::store::Change;
 /// Heartbeats that pings by slug may make: who has the key must not fill the store.
 pub const CREATED_BY_SLUG_MAX: usize = 100;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn create_heartbeat(
         &mut self,
         by: &Actor,
@@ -43,7 +43,10 @@ impl Fleet {
         }
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
-        let heartbeat = Heartbeat::new(MonitorId::new(at, random), spec, token, now);
+        let heartbeat = Heartbeat {
+            project: self.project.id,
+            ..Heartbeat::new(MonitorId::new(at, random), spec, token, now)
+        };
         self.save_heartbeat(by, "heartbeat.create", heartbeat, now)
             .await
     }

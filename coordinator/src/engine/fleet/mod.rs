@@ -6,6 +6,7 @@
 //! agents. Shard owners are told before agents, so that no result comes before its status.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,11 +22,13 @@ use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::ClockSteps;
 
-use super::command::{CommandError, owner_of};
+use super::audit;
+use super::command::{CommandError, Object, not_found, owner_of};
 use super::context::EngineContext;
 use super::directory::SharedDirectory;
 use super::heartbeats::{HeartbeatMessage, OwnDowntime};
 use super::owner::ShardMessage;
+use super::projects::ProjectState;
 use crate::store::Change;
 
 mod agents;
@@ -39,6 +42,7 @@ mod heartbeats;
 mod monitors;
 mod own_downtime;
 mod ping_urls;
+mod projects;
 mod provision;
 mod quarantine;
 mod references;
@@ -51,7 +55,6 @@ mod system;
 mod tokens;
 mod unjudged;
 
-pub(crate) use api_tokens::DEFAULT_PROJECT;
 pub use api_tokens::NewApiToken;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
 pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};
@@ -68,14 +71,23 @@ const TICK: Duration = Duration::from_millis(500);
 pub(crate) type Command =
     Box<dyn for<'a> FnOnce(&'a mut Fleet) -> BoxFuture<'a, anyhow::Result<()>> + Send>;
 
-/// A command, and where its answer comes.
+/// A command on one project, and the receiver of its result.
 pub(crate) fn command<T: Send + 'static>(
-    run: impl for<'a> FnOnce(&'a mut Fleet) -> BoxFuture<'a, Result<T, Failure>> + Send + 'static,
+    project: &Arc<ProjectState>,
+    run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<T, Failure>>
+    + Send
+    + 'static,
 ) -> (Command, oneshot::Receiver<Result<T, CommandError>>) {
     let (reply, answer) = oneshot::channel();
+    let project = Arc::clone(project);
     let command: Command = Box::new(move |fleet| {
         Box::pin(async move {
-            let (answer, ended) = match run(fleet).await {
+            // The project may have been removed while the command was queued.
+            let result = match fleet.context.projects.find(project.id) {
+                Some(project) => run(&mut fleet.in_project(project)).await,
+                None => Err(not_found(Object::Project, project.settings().name.as_str()).into()),
+            };
+            let (answer, ended) = match result {
                 Ok(value) => (Ok(value), Ok(())),
                 Err(Failure::Refused(error)) => (Err(error), Ok(())),
                 Err(Failure::Store(error)) => {
@@ -95,7 +107,6 @@ pub(crate) fn command<T: Send + 'static>(
 /// Owns the fleet.
 pub(crate) struct Fleet {
     context: EngineContext,
-    directory: SharedDirectory,
     owners: Arc<[mpsc::Sender<ShardMessage>]>,
     heartbeats: mpsc::Sender<HeartbeatMessage>,
     assignments: Assignments,
@@ -124,7 +135,6 @@ impl Fleet {
     )]
     pub(crate) fn new(
         context: EngineContext,
-        directory: SharedDirectory,
         owners: Arc<[mpsc::Sender<ShardMessage>]>,
         heartbeats: mpsc::Sender<HeartbeatMessage>,
         assignments: Assignments,
@@ -142,7 +152,6 @@ impl Fleet {
             skew_new_from: now + WARM_UP,
             steps: ClockSteps::new(Arc::clone(&context.clock)),
             context,
-            directory,
             owners,
             heartbeats,
             assignments,
@@ -179,12 +188,24 @@ impl Fleet {
                 Ok(()) = downtime.changed() => {
                     let known = downtime.borrow_and_update().clone();
                     if let Some(known) = known {
-                        agents::store(self.own_downtime(known).await)?;
+                        agents::store(self.in_default().own_downtime(known).await)?;
                     }
                 }
-                _ = tick.tick() => self.tick().await?,
+                _ = tick.tick() => self.in_default().tick().await?,
             }
         }
+    }
+
+    pub(crate) fn in_project(&mut self, project: Arc<ProjectState>) -> ProjectFleet<'_> {
+        ProjectFleet {
+            directory: project.directory.clone(),
+            project,
+            fleet: self,
+        }
+    }
+
+    fn in_default(&mut self) -> ProjectFleet<'_> {
+        self.in_project(Arc::clone(self.context.projects.default_project()))
     }
 
     /// Where the clock was set since the last look, all that is held goes with it.
@@ -196,9 +217,11 @@ impl Fleet {
         self.unjudged.clock_set(by_millis);
         self.assignments.clock_set(by_millis);
         self.looked_at = self.looked_at.moved(by_millis);
-        for agent in self.directory.write().agents_mut().values_mut() {
-            agent.since = agent.since.moved(by_millis);
-            agent.takeovers.clock_set(by_millis);
+        for project in self.context.projects.all() {
+            for agent in project.directory.write().agents_mut().values_mut() {
+                agent.since = agent.since.moved(by_millis);
+                agent.takeovers.clock_set(by_millis);
+            }
         }
     }
 
@@ -220,9 +243,62 @@ impl Fleet {
             .send(message)
             .await;
     }
+}
+
+/// The fleet owner, acting on one project.
+pub(crate) struct ProjectFleet<'a> {
+    fleet: &'a mut Fleet,
+    project: Arc<ProjectState>,
+    /// The project's directory.
+    directory: SharedDirectory,
+}
+
+impl ProjectFleet<'_> {
+    /// Commits changes, with their audit entries in this project's log.
+    async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
+        debug_assert!(
+            changes
+                .iter()
+                .filter_map(Change::resource_owner)
+                .all(|owner| owner == self.project.id)
+        );
+        audit::assign(&mut changes, self.project.id);
+        self.fleet.commit(changes).await
+    }
 
     fn changed(&self) {
-        self.context.changed.send_modify(|n| *n += 1);
+        self.project.notify_pages();
+    }
+
+    /// Makes notifications follow a change of the directory.
+    fn publish_directory(&self) {
+        self.context.projects.publish_directory(&self.project);
+    }
+
+    /// Like [`Self::publish_directory`], after a change of regions.
+    fn publish_regions(&self) {
+        self.publish_directory();
+        if self.project.id.is_default() {
+            self.context.projects.share_regions();
+        }
+    }
+
+    fn project_name(&self) -> String {
+        self.project.settings().name.to_string()
+    }
+}
+
+impl Deref for ProjectFleet<'_> {
+    type Target = Fleet;
+
+    fn deref(&self) -> &Fleet {
+        self.fleet
+    }
+}
+
+impl DerefMut for ProjectFleet<'_> {
+    fn deref_mut(&mut self) -> &mut Fleet {
+        self.fleet
     }
 }
 

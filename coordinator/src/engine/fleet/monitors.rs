@@ -15,14 +15,14 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
 use super::assign::Reassigned;
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, owner_of, same_version};
 use crate::engine::owner::{AgentStatusChange, ShardMessage};
 use crate::store::Change;
 use crate::tls::client_certificate;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn create_monitor(
         &mut self,
         by: &Actor,
@@ -35,6 +35,7 @@ impl Fleet {
         let (at, random) = random::for_id(now);
         let monitor = Monitor {
             paused,
+            project: self.project.id,
             ..Monitor::new(MonitorId::new(at, random), spec, now)
         };
         self.save(by, &["monitor.create"], monitor, None, now).await
@@ -213,7 +214,7 @@ impl Fleet {
 
     fn check(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
         let directory = self.directory.read();
-        let regions: Vec<Region> = directory.regions().keys().cloned().collect();
+        let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
         draft.check(&Known {
             regions: Some(&regions),

@@ -7,13 +7,13 @@ use vigilmon_common::id::ProjectId;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::heartbeats::OwnDowntime;
 
 /// What the incident is about.
 const ABOUT: &str = "coordinator";
 
-impl Fleet {
+impl ProjectFleet<'_> {
     /// What is listed has changed.
     pub(super) async fn own_downtime(&mut self, known: OwnDowntime) -> Result<(), Failure> {
         let now = self.context.clock.now();

@@ -8,8 +8,7 @@ use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 
-use super::api_tokens::DEFAULT_PROJECT;
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError};
 use crate::store::{Change, PingKeyRecord};
@@ -19,7 +18,7 @@ pub const OVERLAP_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 /// The longest that it may.
 pub const OVERLAP_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn rotate(
         &mut self,
         by: &Actor,
@@ -67,10 +66,15 @@ impl Fleet {
         } else {
             "ping_key.rotate"
         };
-        let object = format!("project {DEFAULT_PROJECT}");
+        let name = self.project_name();
+        let object = format!("project {name}");
+        let key = PingKeyRecord {
+            project: self.project.id,
+            ..key
+        };
         let changes = vec![
             Change::PutPingKey(key.clone()),
-            audit::entry(by, action, &object, DEFAULT_PROJECT, "", now),
+            audit::entry(by, action, &object, &name, "", now),
         ];
         self.commit(changes).await?;
         self.directory.write().put_ping_key(key);

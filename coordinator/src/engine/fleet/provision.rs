@@ -4,18 +4,17 @@
 //! relies on their records being kept forever. A region is created only together with a new token.
 //! Removing a region requires revoking its tokens, so a removed region does not come back either.
 
-use vigilmon_common::id::{ProjectId, TokenId};
+use vigilmon_common::id::TokenId;
 use vigilmon_common::join_token::JoinToken;
 use vigilmon_common::name::Region;
 use vigilmon_runtime::random;
 
-use super::api_tokens::DEFAULT_PROJECT;
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::command::Actor;
 use crate::provision::{Registration, TokenFile, TokenKind};
 use crate::store::{AgentTokenRecord, ApiTokenRecord, Role};
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn provision(&mut self, file: &TokenFile) -> Result<Registration, Failure> {
         match &file.kind {
             TokenKind::Admin => self.provision_admin(file).await,
@@ -41,7 +40,7 @@ impl Fleet {
             id: TokenId::new(at, bytes),
             digest: file.digest,
             role: Role::Admin,
-            project: DEFAULT_PROJECT.to_owned(),
+            project: self.project_name(),
             label,
             created_at: now,
             expires_at: None,
@@ -65,7 +64,7 @@ impl Fleet {
         }
         let (at, bytes) = random::for_id(now);
         let record = AgentTokenRecord {
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
             id: TokenId::new(at, bytes),
             digest: file.digest,
             region: region.clone(),

@@ -11,13 +11,13 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::owner::ShardMessage;
 use crate::store::Change;
 
 const CODE: ReasonCode = ReasonCode::RegionQuarantined;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(super) async fn review_quarantine(&mut self, now: Time) -> Result<(), Failure> {
         let effects = self.judge_regions(now);
         if effects.is_empty() {
@@ -76,7 +76,7 @@ impl Fleet {
     fn judge_regions(&mut self, now: Time) -> Vec<(Region, Effect)> {
         let directory = self.directory.read();
         let mut regions: BTreeMap<&Region, Seen<'_>> = BTreeMap::new();
-        for (region, &count) in self.monitored.iter().filter(|(_, count)| **count > 0) {
+        for (region, &count) in self.fleet.monitored.iter().filter(|(_, count)| **count > 0) {
             regions.entry(region).or_default().monitors = count as usize;
         }
         // One that checks nothing never finds out that it is blind.
@@ -110,13 +110,15 @@ impl Fleet {
                 }
             }
         }
-        self.quarantine.on(regions, self.context.clock.monotonic())
+        self.fleet
+            .quarantine
+            .on(regions, self.fleet.context.clock.monotonic())
     }
 
     fn unknown_in(&self, region: &Region) -> Vec<String> {
         let mut monitors: Vec<_> = self.directory.read().monitors().cloned().collect();
         monitors.retain(|one| one.spec.regions.contains(region));
-        let statuses = self.context.statuses.read();
+        let statuses = self.project.statuses.read();
         monitors.retain(|one| statuses.get(&one.id).map(|it| it.status) == Some(Status::Unknown));
         monitors
             .iter()
@@ -137,13 +139,13 @@ impl Fleet {
         if open.is_some_and(|open| open.named != named) {
             self.close_system(&key, now).await?;
         }
-        let incidents = self.system.entry(key.clone()).or_default();
+        let incidents = self.fleet.system.entry(key.clone()).or_default();
         if let Some(open) = &mut incidents.open {
             system::revise(open, cause);
             let revised = open.clone();
             return self.save_revised(revised).await;
         }
-        let mut opened = *system::open(incidents, cause, self.context.epoch, now);
+        let mut opened = *system::open(incidents, cause, self.fleet.context.epoch, now);
         opened.named = named;
         incidents.open = Some(opened.clone());
         let first = vec![Change::PutGeneration(key, incidents.generation)];

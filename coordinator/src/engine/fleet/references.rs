@@ -1,21 +1,19 @@
 //! Stores and publishes the reference updates that [`vigilmon_common::references`] decides.
 
-use std::sync::Arc;
-
 use tokio::sync::oneshot;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::references::{Edit, Updates};
 use vigilmon_common::time::Time;
 
-use super::Fleet;
+use super::ProjectFleet;
 use crate::engine::audit;
 use crate::engine::command::Actor;
 use crate::engine::heartbeats::HeartbeatMessage;
 use crate::engine::owner::views;
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     /// Adds the reference updates of `edit` to a commit. Pass the result to
     /// [`Self::publish_references`] after the commit.
     pub(super) fn follow(
@@ -56,7 +54,7 @@ impl Fleet {
     /// Makes routes and silences match both names during a rename. The owner of the monitor
     /// processes the rename asynchronously, and must route correctly before and after it does.
     pub(super) fn match_both_names(&self, updates: &Updates) {
-        let mut routing = Routing::clone(&self.context.routing.load());
+        let mut routing = Routing::clone(&self.project.routing());
         for updated in &updates.routes {
             if let Some(route) = routing.routes.get_mut(&updated.id) {
                 route.monitors.extend_from_slice(&updated.monitors);
@@ -67,7 +65,7 @@ impl Fleet {
                 silence.monitors.extend_from_slice(&updated.monitors);
             }
         }
-        self.context.routing.store(Arc::new(routing));
+        self.context.projects.publish(&self.project, routing);
     }
 
     /// Stops matching the old name once the owners have processed the rename.

@@ -3,11 +3,10 @@
 //! A region is a name that monitors, agents and tokens use: it is forgotten only when none of them
 //! does. Its display name is what people read in messages and on pages.
 
-use vigilmon_common::id::ProjectId;
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::store::{Change, RegionRecord};
@@ -15,7 +14,7 @@ use crate::store::{Change, RegionRecord};
 /// Most users of a region that a refusal names.
 const NAMED_MAX: usize = 5;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     /// Names a region unless it is known.
     pub(crate) async fn add_region(&mut self, by: &Actor, region: Region) -> Result<(), Failure> {
         if self.directory.read().regions().contains_key(&region) {
@@ -25,7 +24,7 @@ impl Fleet {
             region,
             display_name: None,
             created_at: self.context.clock.now(),
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
             private: false,
         };
         self.save_region(by, "region.add", record).await
@@ -46,7 +45,7 @@ impl Fleet {
             region,
             display_name,
             created_at: self.context.clock.now(),
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
             private: false,
         };
         self.save_region(by, "region.add", record.clone()).await?;
@@ -82,7 +81,7 @@ impl Fleet {
         ];
         self.commit(changes).await?;
         self.directory.write().remove_region(region);
-        self.publish_directory();
+        self.publish_regions();
         Ok(())
     }
 
@@ -107,7 +106,7 @@ impl Fleet {
         ];
         self.commit(changes).await?;
         self.directory.write().put_region(record);
-        self.publish_directory();
+        self.publish_regions();
         Ok(())
     }
 

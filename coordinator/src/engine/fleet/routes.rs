@@ -7,12 +7,12 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::references::WithStoredNames;
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn save_route(
         &mut self,
         by: &Actor,
@@ -40,6 +40,7 @@ impl Fleet {
         route.id = former
             .as_ref()
             .map_or_else(|| RouteId::new(at, random), |f| f.id);
+        route.project = self.project.id;
         route.created_at = former.as_ref().map_or(now, |f| f.created_at);
         route.version = former.as_ref().map_or(1, |f| f.version + 1);
         let action = if former.is_some() {

@@ -6,12 +6,12 @@ use vigilmon_common::silence::{SILENCES_MAX, Silence, SilenceDraft};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn create_silence(
         &mut self,
         by: &Actor,
@@ -19,7 +19,8 @@ impl Fleet {
     ) -> Result<Silence, Failure> {
         let now = self.context.clock.now();
         let id = SilenceId::new(now, random::bytes());
-        let silence = draft.check(&*self.directory.read(), id, &by.name, now)?;
+        let mut silence = draft.check(&*self.directory.read(), id, &by.name, now)?;
+        silence.project = self.project.id;
         let all = self.directory.read().silences().to_vec();
         if find(&all, &silence.name(), now).is_some() {
             return Err(CommandError::Exists {

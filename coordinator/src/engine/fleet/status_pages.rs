@@ -9,13 +9,13 @@ use vigilmon_common::status_page::{
 };
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
 use crate::engine::directory::PublicPage;
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     /// Saves a new page, or over the one with this id.
     pub(crate) async fn save_status_page(
         &mut self,
@@ -44,6 +44,7 @@ impl Fleet {
             };
             let (at, random) = random::for_id(now);
             page.id = former.map_or_else(|| StatusPageId::new(at, random), |f| f.id);
+            page.project = self.project.id;
             page.created_at = former.map_or(now, |f| f.created_at);
             page.version = former.map_or(1, |f| f.version + 1);
             page.posted = former.map_or(0, |f| f.posted);
@@ -64,6 +65,7 @@ impl Fleet {
             };
             (page, action)
         };
+        self.context.projects.check_unique(&page)?;
         let changes = vec![
             Change::PutStatusPage(Box::new(page.clone())),
             self.noted(by, action, &page),

@@ -13,7 +13,7 @@ use vigilmon_common::storage::outage::{self, Outage, Report};
 use vigilmon_common::storage::{Snapshot, disk, lost_commits};
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet, command};
+use super::{Failure, ProjectFleet, command};
 use crate::engine::command::{CommandError, send};
 use crate::engine::{Handle, events};
 use crate::store::{Change, HistoryNo};
@@ -29,7 +29,7 @@ impl Handle {
     /// Copies what is needed to report a storage failure. Works after the engine has stopped.
     #[must_use]
     pub fn storage_snapshot(&self) -> Snapshot {
-        let (routing, incidents) = (self.context.routing.load_full(), self.incidents(true));
+        let (routing, incidents) = (self.project.routing(), self.incidents(true));
         let directory = self.directory.read();
         let monitors = directory.monitors().map(|it| ("monitor", &it.spec.name));
         let heartbeats = directory.heartbeats();
@@ -155,15 +155,17 @@ impl Handle {
 
     async fn with_fleet(
         &self,
-        run: impl for<'a> FnOnce(&'a mut Fleet) -> BoxFuture<'a, Result<(), Failure>> + Send + 'static,
+        run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<(), Failure>>
+        + Send
+        + 'static,
     ) -> Result<(), CommandError> {
-        let (command, response) = command(run);
+        let (command, response) = command(&self.project, run);
         send(&self.fleet, command).await?;
         response.await.map_err(|_| CommandError::stopping())?
     }
 }
 
-impl Fleet {
+impl ProjectFleet<'_> {
     async fn set_low_disk(&mut self, summary: Option<String>) -> Result<(), Failure> {
         let (code, now) = (ReasonCode::StoreFailing, self.context.clock.now());
         let Some(summary) = summary else {
@@ -181,19 +183,22 @@ impl Fleet {
     }
 
     async fn record_outage(&mut self, outage: Outage) -> Result<(), Failure> {
-        let log = self.system.entry(outage::key()).or_default();
-        if log.open.is_some() || self.context.incidents.get(outage.id).is_some() {
+        let log = self.fleet.system.entry(outage::key()).or_default();
+        if log.open.is_some() || self.project.incidents.get(outage.id).is_some() {
             return Ok(());
         }
-        let (routing, now) = (self.context.routing.load_full(), self.context.clock.now());
+        let (routing, now) = (self.project.routing(), self.fleet.context.clock.now());
         // These notifications were due during the outage. Planning them again marks their channels
         // as notified, so that they receive the resolution.
         let (incident, _) = outage.open("the store was unavailable", &routing, now);
         log.open = Some(incident.clone());
         let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
-        changes.extend(Body::of_transition(&incident, &routing.public_url).map(events::change));
+        changes.extend(
+            Body::of_transition(&incident, &routing.public_url)
+                .map(|body| events::change(ProjectId::DEFAULT, body)),
+        );
         self.commit(changes).await?;
-        self.context.incidents.put(incident);
+        self.project.incidents.put(incident);
         self.changed();
         Ok(())
     }

@@ -2,7 +2,7 @@
 //! by every channel.
 
 use vigilmon_common::fleet::presence::Effect;
-use vigilmon_common::fleet::system::{self, Cause, cause_key};
+use vigilmon_common::fleet::system::{self, Cause, cause_key, project_key};
 use vigilmon_common::fleet::unjudged::lacks_agents;
 use vigilmon_common::id::{ChannelId, IncidentId, ProjectId};
 use vigilmon_common::incident::{
@@ -16,14 +16,14 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::events;
 use crate::engine::pending_commit::PendingCommit;
 use crate::store::Change;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(super) async fn presence_effects(
         &mut self,
         effects: Vec<Effect>,
@@ -118,7 +118,7 @@ impl Fleet {
         };
         let Some(name) = name else { return Ok(()) };
         let Some(error) = failing else {
-            let key = cause_key(ReasonCode::ChannelFailing, &name);
+            let key = project_key(self.project.id, ReasonCode::ChannelFailing, &name);
             return self.close_system(&key, now).await;
         };
         // Whose failures nobody hears of until it works again.
@@ -130,18 +130,18 @@ impl Fleet {
             about: name,
             affected: silenced.iter().map(ToString::to_string).collect(),
             since: now,
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
         };
         self.open_system(cause, now).await
     }
 
     pub(super) async fn open_system(&mut self, cause: Cause, now: Time) -> Result<(), Failure> {
         let key = cause.key();
-        let incidents = self.system.entry(key.clone()).or_default();
+        let incidents = self.fleet.system.entry(key.clone()).or_default();
         if incidents.open.is_some() {
             return Ok(());
         }
-        let opened = system::open(incidents, cause, self.context.epoch, now);
+        let opened = system::open(incidents, cause, self.fleet.context.epoch, now);
         let first = vec![Change::PutGeneration(key, incidents.generation)];
         self.system_changed(*opened, first, now).await
     }
@@ -158,7 +158,7 @@ impl Fleet {
         let key = cause.key();
         let incidents = self.system.get_mut(&key);
         let Some(open) = incidents.and_then(|incidents| incidents.open.as_mut()) else {
-            let all = self.context.incidents.all();
+            let all = self.project.incidents.all();
             let closed = all.iter().filter(|i| was_closed_by_hand(i, cause.code));
             let last = closed.max_by_key(|i| i.resolved_at);
             // Where it is not known when they joined, their names tell whether they were told.
@@ -182,7 +182,7 @@ impl Fleet {
     pub(super) async fn save_revised(&self, incident: Incident) -> Result<(), Failure> {
         let change = Change::PutIncident(Box::new(incident.clone()));
         self.commit(vec![change]).await?;
-        self.context.incidents.put(incident);
+        self.project.incidents.put(incident);
         self.changed();
         Ok(())
     }
@@ -234,10 +234,14 @@ impl Fleet {
     /// Decides on a step of a system incident.
     pub(crate) async fn step_due(&mut self, row: Row) -> Result<(), Failure> {
         let now = self.context.clock.now();
-        let mut all = self.system.values_mut().filter_map(|one| one.open.as_mut());
+        let mut all = self
+            .fleet
+            .system
+            .values_mut()
+            .filter_map(|one| one.open.as_mut());
         let open = all.find(|open| row.subject == RowSubject::Incident(open.id));
         let mut out = PendingCommit::default();
-        let committed = out.step(&self.context, row, open.as_deref(), &[], now);
+        let committed = out.step(&self.fleet.context, row, open.as_deref(), &[], now);
         if let (Some(open), Some(committed)) = (open, committed) {
             open.told.clone_from(&committed.told);
         }
@@ -254,14 +258,14 @@ impl Fleet {
         mut changes: Vec<Change>,
         now: Time,
     ) -> Result<(), Failure> {
-        let directory = self.context.routing.load_full();
+        let directory = self.project.routing();
         let rows = plan(&mut incident, &[], &directory, now, &mut || {
             self.context.rows.next()
         });
         changes.push(Change::PutIncident(Box::new(incident.clone())));
         changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
         let event = Body::of_transition(&incident, &directory.public_url);
-        changes.extend(event.map(events::change));
+        changes.extend(event.map(|body| events::change(incident.project(), body)));
         self.commit(changes).await?;
         tracing::warn!(
             incident = %incident.id,
@@ -273,7 +277,7 @@ impl Fleet {
         if let Some(incidents) = key.and_then(|key| self.system.get_mut(&key)) {
             incidents.complete(&incident);
         }
-        self.context.incidents.put(incident);
+        self.project.incidents.put(incident);
         if !rows.is_empty() {
             self.context.notifier.added(rows);
         }

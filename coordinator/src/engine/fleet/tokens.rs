@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use vigilmon_common::decide::AgentStatus;
-use vigilmon_common::id::{AgentId, ProjectId, TokenId};
+use vigilmon_common::id::{AgentId, TokenId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Leave;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, Object, not_found};
 use crate::engine::directory::AgentView;
 use crate::store::{AgentTokenRecord, Change};
 use crate::token;
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(crate) async fn create_agent_token(
         &mut self,
         by: &Actor,
@@ -29,7 +29,7 @@ impl Fleet {
         let secret = random::token(token::AGENT_PREFIX);
         let (at, bytes) = random::for_id(now);
         let record = AgentTokenRecord {
-            project: ProjectId::DEFAULT,
+            project: self.project.id,
             id: TokenId::new(at, bytes),
             digest: token::digest(&secret),
             region,

@@ -12,7 +12,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::{Failure, Fleet};
+use super::{Failure, ProjectFleet};
 use crate::engine::owner::views;
 
 mod outages;
@@ -22,7 +22,7 @@ mod tests;
 /// How often monitors without a verdict are looked at: seldom beside the minutes that one must last.
 const LOOK_EVERY: Duration = Duration::from_secs(15);
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(super) async fn look_for_unjudged(&mut self, now: Time) -> Result<(), Failure> {
         self.review_outages(now).await?;
         if now.since(self.looked_at) < LOOK_EVERY {
@@ -44,7 +44,7 @@ impl Fleet {
 
     async fn unjudged_now(&self, now: Time) -> Option<BTreeMap<MonitorId, Unjudged>> {
         let unknown: Vec<_> = {
-            let statuses = self.context.statuses.read();
+            let statuses = self.project.statuses.read();
             let unknown = statuses.iter().filter(|(_, b)| b.status == Status::Unknown);
             unknown.map(|(&id, _)| id).collect()
         };

@@ -150,7 +150,7 @@ impl Handle {
     /// Everything that is wrong with it.
     pub fn check_draft(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
         let directory = self.directory.read();
-        let regions: Vec<Region> = directory.regions().keys().cloned().collect();
+        let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
         draft.check(&Known {
             regions: Some(&regions),

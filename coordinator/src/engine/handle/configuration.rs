@@ -21,7 +21,7 @@ impl Handle {
     /// Channels and routes as messages are planned by now.
     #[must_use]
     pub fn routing(&self) -> Arc<Routing> {
-        self.context.routing.load_full()
+        self.project.routing()
     }
 
     /// Saves a new channel; its kind was checked and sealed before.
@@ -195,7 +195,14 @@ impl Handle {
             public_url: &routing.public_url,
             new_token,
         };
-        plan(&input, wanted, noted)
+        let plan = plan(&input, wanted, noted)?;
+        let mut taken = Problems::none();
+        for save in &plan.status_pages {
+            if let Err(error) = self.context.projects.check_unique(&save.now) {
+                taken.add("status_pages", error.to_string(), "");
+            }
+        }
+        taken.or(plan)
     }
 
     /// Records in the audit log that `by` exports the stored secrets.

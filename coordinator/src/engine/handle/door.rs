@@ -11,6 +11,7 @@ use vigilmon_common::vote::SummaryEntry;
 
 use super::Handle;
 use crate::engine::command::{Arrival, CommandError, owner_of, send};
+use crate::engine::directory::Key;
 use crate::engine::dispatch::ToAgent;
 use crate::engine::fleet;
 use crate::engine::owner::ShardMessage;
@@ -63,7 +64,7 @@ impl Handle {
     /// An agent's session is over.
     pub async fn disconnect(&self, agent: AgentId, session: SessionId) {
         // An error says that the engine stops: then all sessions are over.
-        let (command, _) = fleet::command(move |fleet| {
+        let (command, _) = fleet::command(&self.project, move |fleet| {
             Box::pin(async move { fleet.disconnect(agent, session).await })
         });
         let _ = self.fleet.send(command).await;
@@ -150,7 +151,8 @@ impl Handle {
     /// Whether the monitor exists and includes the region, whichever agent it is assigned to.
     #[must_use]
     pub fn is_checked_from(&self, monitor: MonitorId, region: &Region) -> bool {
-        let directory = self.directory.read();
+        let project = self.context.projects.owner(&Key::Monitor(monitor));
+        let directory = project.directory.read();
         let monitor = directory.monitor_by_id(monitor);
         monitor.is_some_and(|monitor| monitor.spec.regions.contains(region))
     }

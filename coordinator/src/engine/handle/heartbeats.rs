@@ -22,7 +22,6 @@ use crate::engine::heartbeats::{
 };
 use crate::engine::statuses::HeartbeatStatuses;
 use crate::store::{PingKeyRecord, StoreError};
-use crate::token;
 
 impl Handle {
     // ---- pings
@@ -36,9 +35,9 @@ impl Handle {
     /// What a token in a ping URL is for.
     #[must_use]
     pub fn find_ping(&self, token: &str) -> Option<PingTarget> {
-        let digest = token::digest(token);
+        let (project, digest) = self.secret_owner(token);
         let now = self.context.clock.now();
-        self.directory.read().ping_target(&digest, now)
+        project.directory.read().ping_target(&digest, now)
     }
 
     /// What a slug in a ping URL is for, to who comes with this key.
@@ -46,8 +45,8 @@ impl Handle {
     /// # Errors
     /// It is not the project's key, or the slug does not lead to one heartbeat.
     pub fn find_slug(&self, key: &str, slug: &str) -> Result<PingTarget, SlugRefusal> {
-        let digest = token::digest(key);
-        self.directory.read().slug_target(&digest, slug)
+        let (project, digest) = self.secret_owner(key);
+        project.directory.read().slug_target(&digest, slug)
     }
 
     /// The head of a ping's request was just read: its time is now, and no deadline of the
@@ -90,6 +89,9 @@ impl Handle {
         heartbeat: MonitorId,
         limit: usize,
     ) -> Result<Vec<Ping>, CommandError> {
+        if self.directory.read().heartbeat_by_id(heartbeat).is_none() {
+            return Ok(Vec::new());
+        }
         let pings = self.stores().history.pings(heartbeat, limit).await;
         pings.map_err(unavailable)
     }
@@ -248,6 +250,13 @@ impl Handle {
         &self,
         of: Option<Vec<MonitorId>>,
     ) -> Result<HashMap<MonitorId, View>, CommandError> {
+        let of = {
+            let directory = self.directory.read();
+            let all = || directory.heartbeats().map(|it| it.id).collect();
+            let mut ids = of.unwrap_or_else(all);
+            ids.retain(|id| directory.heartbeat_by_id(*id).is_some());
+            Some(ids)
+        };
         let (reply, answer) = oneshot::channel();
         let message = HeartbeatMessage::Views { of, reply };
         send(&self.heartbeats.mailbox, message).await?;
@@ -268,8 +277,8 @@ impl Handle {
 
     /// How each heartbeat stands: what lists sort and count by.
     #[must_use]
-    pub const fn heartbeat_statuses(&self) -> &HeartbeatStatuses {
-        &self.heartbeats.statuses
+    pub fn heartbeat_statuses(&self) -> &HeartbeatStatuses {
+        &self.project.heartbeat_statuses
     }
 }
 

@@ -45,10 +45,10 @@ impl Handle {
             check_now_undelivered,
             ..Snapshot::default()
         };
-        for summary in self.context.statuses.read().values() {
+        for summary in self.project.statuses.read().values() {
             snapshot.monitors.push(summary.status);
         }
-        for summary in self.heartbeats.statuses.read().values() {
+        for summary in self.project.heartbeat_statuses.read().values() {
             snapshot.heartbeats.push(summary.status);
         }
         self.add_directory_to(&mut snapshot);

@@ -26,8 +26,8 @@ impl Handle {
     /// How monitors and heartbeats stand for the public, in their order; `None` of one that is gone.
     #[must_use]
     pub fn standing(&self, of: &[MonitorId]) -> Vec<Option<Standing>> {
-        let monitors = self.context.statuses.read();
-        let heartbeats = self.heartbeats.statuses.read();
+        let monitors = self.project.statuses.read();
+        let heartbeats = self.project.heartbeat_statuses.read();
         let standing = |id: &MonitorId| {
             let monitor = monitors.get(id).map(|one| Standing {
                 status: match one.status {

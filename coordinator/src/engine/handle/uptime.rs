@@ -106,8 +106,14 @@ impl Handle {
     }
 
     pub(super) fn judged(&self, id: MonitorId) -> Judged {
-        let monitor = self.context.statuses.read().get(&id).map(of_monitor);
-        let heartbeat = || self.heartbeats.statuses.read().get(&id).map(of_heartbeat);
+        let monitor = self.project.statuses.read().get(&id).map(of_monitor);
+        let heartbeat = || {
+            self.project
+                .heartbeat_statuses
+                .read()
+                .get(&id)
+                .map(of_heartbeat)
+        };
         monitor.or_else(heartbeat).unwrap_or(Judged::Yes)
     }
 }

@@ -29,8 +29,6 @@ pub use message::{PingRefusal, PingRequest};
 pub(crate) use owner::Owner;
 pub(crate) use unobserved::OwnDowntime;
 
-use super::statuses::HeartbeatStatuses;
-
 /// Messages that may wait for the owner: pings beyond are refused, other senders wait.
 pub(crate) const MAILBOX: usize = 8192;
 
@@ -41,8 +39,6 @@ pub(crate) struct Heartbeats {
     pub(crate) mailbox: mpsc::Sender<HeartbeatMessage>,
     /// Pings that are being read or stored.
     pub(crate) in_flight: InFlightPings,
-    /// How each heartbeat stands.
-    pub(crate) statuses: HeartbeatStatuses,
     /// Whether pings can come in.
     pub(crate) intake: IntakeStatus,
 }

@@ -10,7 +10,7 @@ use vigilmon_common::heartbeat::{
     Availability, Bodies, Deadlines, Durable, Effect, Heartbeat, HeartbeatState, Input, Intake,
     MARK_EVERY, StatusSummary,
 };
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::Refusal;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
@@ -18,7 +18,7 @@ use vigilmon_common::time::Time;
 use super::checkpoint::Checkpoint;
 use super::message::HeartbeatMessage;
 use super::unobserved::{OwnDowntime, UnobservedPings};
-use super::{HeartbeatStatuses, Heartbeats, InFlightPings, IntakeStatus};
+use super::{Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::OperatorAction;
 use crate::engine::context::EngineContext;
 use crate::engine::pending_commit::{PendingCommit, views};
@@ -47,11 +47,16 @@ pub(super) struct Kept {
     stale: bool,
 }
 
+impl Kept {
+    pub(super) fn project(&self) -> ProjectId {
+        self.state.heartbeat().project
+    }
+}
+
 /// See the module.
 pub(crate) struct Owner {
     pub(super) context: EngineContext,
     pub(super) in_flight: InFlightPings,
-    pub(super) statuses: HeartbeatStatuses,
     pub(super) kept: HashMap<MonitorId, Kept>,
     pub(super) deadlines: Deadlines,
     pub(super) bodies: Bodies,
@@ -84,7 +89,6 @@ impl Owner {
         let shown_at = context.clock.monotonic();
         Self {
             in_flight: shared.in_flight.clone(),
-            statuses: shared.statuses.clone(),
             kept: HashMap::new(),
             deadlines: Deadlines::new(),
             bodies: Bodies::at_most(bodies_max),
@@ -117,7 +121,8 @@ impl Owner {
             dirty: false,
             stale: false,
         };
-        self.statuses.put([(id, kept.summary)]);
+        let project = self.context.projects.get(heartbeat.project);
+        project.heartbeat_statuses.put([(id, kept.summary)]);
         self.deadlines.set(id, kept.state.next_wake());
         self.kept.insert(id, kept);
     }
@@ -231,7 +236,7 @@ impl Owner {
         self.unobserved.renamed(id);
         if self.has_incident(id) {
             self.reroutes.add(id);
-            out.incident_edited();
+            out.incident_edited(heartbeat.project);
         }
     }
 
@@ -240,13 +245,14 @@ impl Owner {
         let _ = self.decide(id, Input::Removed, now, out);
         // What closed it is committed from here; the heartbeat's own record by the fleet.
         self.summaries.retain(|(of, _)| *of != id);
-        self.statuses.remove(id);
         self.deadlines.set(id, None);
         self.unobserved.note(id, None, None);
         out.save.remove(&id);
         let Some(gone) = self.kept.remove(&id) else {
             return Vec::new();
         };
+        let project = self.context.projects.get(gone.project());
+        project.heartbeat_statuses.remove(id);
         let durable = gone.state.durable();
         let bodies: Vec<u64> = durable.bodies.iter().map(|body| body.seq).collect();
         for seq in &bodies {
@@ -270,7 +276,7 @@ impl Owner {
     }
 
     fn step_due(&mut self, id: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
-        if !self.is_current(id, &self.context.routing.load()) {
+        if !self.is_current(id, None) {
             let next_at = now + POSTPONE;
             out.row(Row { next_at, ..row });
             return;
@@ -306,7 +312,7 @@ impl Owner {
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
                     kept.state.complete(committed);
                 }
-                Effect::Status { .. } => out.seen = true,
+                Effect::Status { .. } => out.changed(kept.project()),
                 Effect::Unobserved => {
                     self.unobserved.note(id, kept.state.unobserved(), Some(now));
                 }
@@ -367,7 +373,14 @@ impl Owner {
     /// What is on the disk may be told.
     pub(super) fn hand_over(&mut self, out: PendingCommit) {
         let summaries = self.summaries.drain(..);
-        out.hand_over(&self.context, || self.statuses.put(summaries));
+        out.hand_over(&self.context, || {
+            for (id, summary) in summaries {
+                if let Some(kept) = self.kept.get(&id) {
+                    let project = self.context.projects.get(kept.project());
+                    project.heartbeat_statuses.put([(id, summary)]);
+                }
+            }
+        });
     }
 
     /// The fleet owner keeps the system incident of our own downtime.
@@ -386,15 +399,19 @@ impl Owner {
             return;
         }
         self.shown_at = now;
-        let mut summaries = Vec::with_capacity(self.stale.len());
+        let mut by_project: HashMap<ProjectId, Vec<_>> = HashMap::new();
         for id in self.stale.drain(..) {
             if let Some(kept) = self.kept.get_mut(&id) {
                 kept.stale = false;
+                let summaries = by_project.entry(kept.project()).or_default();
                 summaries.push((id, kept.summary));
             }
         }
-        self.statuses.put(summaries);
-        self.context.changed.send_modify(|n| *n += 1);
+        for (id, summaries) in by_project {
+            let project = self.context.projects.get(id);
+            project.heartbeat_statuses.put(summaries);
+            project.notify_pages();
+        }
     }
 }
 

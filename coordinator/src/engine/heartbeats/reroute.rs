@@ -11,22 +11,23 @@ use crate::engine::reroutes::{StoredOutbox, has_current_routes};
 impl Owner {
     /// Prepares the open incidents that an older version stored for rerouting.
     pub(in crate::engine) fn rebuild_scheduled(&mut self, outbox: &StoredOutbox<'_>, now: Time) {
-        let routing = self.context.routing.load();
         for kept in self.kept.values_mut() {
+            let routing = self.context.projects.get(kept.project()).routing();
             let rows = outbox.rows(kept.state.incident());
             kept.state.rebuild_scheduled(rows, &routing, now);
         }
     }
 
     pub(super) fn reroute(&mut self, out: &mut PendingCommit) {
-        let routing = self.context.routing.load_full();
+        let version = self.context.projects.routing_version();
         let all = self.kept.iter();
         let open = all.filter_map(|(id, kept)| kept.state.incident().map(|_| *id));
-        for id in self.reroutes.take(&routing, open) {
-            if !self.has_incident(id) {
+        for id in self.reroutes.take(version, open) {
+            let Some(kept) = self.kept.get(&id).filter(|_| self.has_incident(id)) else {
                 continue;
-            }
-            if !self.is_current(id, &routing) {
+            };
+            let routing = out.routing(&self.context, kept.project());
+            if !self.is_current(id, Some(&routing)) {
                 self.reroutes.add(id);
                 continue;
             }
@@ -47,20 +48,26 @@ impl Owner {
         kept.is_some_and(|kept| kept.state.incident().is_some())
     }
 
-    /// Whether the heartbeat and `routing` both reflect the last configuration change.
-    pub(super) fn is_current(&self, id: MonitorId, routing: &Routing) -> bool {
-        let directory = self.context.directory.read();
-        let both = self.kept.get(&id).zip(directory.heartbeat_by_id(id));
-        both.is_none_or(|(kept, saved)| kept.state.heartbeat().spec == saved.spec)
-            && has_current_routes(routing, &directory)
+    /// Whether the heartbeat and its routing both reflect the last configuration change. `routing`
+    /// defaults to the published one.
+    pub(super) fn is_current(&self, id: MonitorId, routing: Option<&Routing>) -> bool {
+        let Some(kept) = self.kept.get(&id) else {
+            return true;
+        };
+        let project = self.context.projects.get(kept.project());
+        let (directory, published) = (project.directory.read(), project.routing());
+        let saved = directory.heartbeat_by_id(id);
+        saved.is_none_or(|saved| kept.state.heartbeat().spec == saved.spec)
+            && has_current_routes(routing.unwrap_or(&published), &directory)
     }
 
     /// Brings the open incident up to date for a notification.
     pub(super) fn refresh_incident(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) {
-        let kept = self.kept.get_mut(&id);
-        if kept.is_some_and(|kept| kept.state.refresh_incident(now)) {
+        if let Some(kept) = self.kept.get_mut(&id)
+            && kept.state.refresh_incident(now)
+        {
             out.save.insert(id);
-            out.seen = true;
+            out.changed(kept.project());
         }
     }
 }

@@ -52,8 +52,9 @@ impl Owner {
                 let _ = self.decide(monitor, Input::Removed, now, out);
                 // What closed it is committed from here; the monitor's own record by the fleet.
                 self.summaries.retain(|(id, _)| *id != monitor);
-                self.context.statuses.remove(monitor);
                 if let Some(gone) = self.monitors.remove(&monitor) {
+                    let project = self.context.projects.get(gone.monitor.project);
+                    project.statuses.remove(monitor);
                     out.changes
                         .push(Change::PutDurable(monitor, Box::new(gone.state.durable())));
                 }
@@ -139,7 +140,7 @@ impl Owner {
         let watched = self.monitors.get(&monitor.id);
         if watched.is_some_and(|watched| watched.state.incident().is_some()) {
             self.reroutes.add(monitor.id);
-            out.incident_edited();
+            out.incident_edited(monitor.project);
         }
     }
 
@@ -165,9 +166,9 @@ impl Owner {
         let is_it = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
         let is_unknown = watched.state.status_summary().status == Status::Unknown;
         let is_current = {
-            let directory = self.context.directory.read();
-            watched.is_current(&directory)
-                && has_current_routes(&self.context.routing.load(), &directory)
+            let project = self.context.projects.get(watched.monitor.project);
+            let directory = project.directory.read();
+            watched.is_current(&directory) && has_current_routes(&project.routing(), &directory)
         };
         if !is_current
             || (is_it && watched.awaits_results(self.started, now))
@@ -178,7 +179,7 @@ impl Owner {
             return;
         }
         if is_warning {
-            let routing = out.routing(&self.context);
+            let routing = out.routing(&self.context, watched.monitor.project);
             out.row(warnings::fire(
                 row,
                 &watched.monitor.spec,

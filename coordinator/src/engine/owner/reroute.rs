@@ -1,5 +1,7 @@
 //! Applies configuration changes to the open incidents of monitors.
 
+use std::collections::HashMap;
+
 use vigilmon_common::decide::Status;
 use vigilmon_common::time::Time;
 
@@ -29,22 +31,25 @@ impl Watched {
 
 impl Owner {
     pub(super) fn reroute(&mut self, now: Time, out: &mut PendingCommit) {
-        let routing = self.context.routing.load_full();
+        let version = self.context.projects.routing_version();
         let all = self.monitors.iter();
         let open = all.filter_map(|(id, watched)| watched.state.incident().map(|_| *id));
-        let pending = self.reroutes.take(&routing, open);
-        if pending.is_empty() {
-            return;
-        }
-        let directory = self.context.directory.read();
-        let routes_are_current = has_current_routes(&routing, &directory);
-        for id in pending {
+        let mut current_routing = HashMap::new();
+        for id in self.reroutes.take(version, open) {
             let Some(watched) = self.monitors.get_mut(&id) else {
                 continue;
             };
             let Some(incident) = watched.state.incident() else {
                 continue;
             };
+            let project = self.context.projects.get(watched.monitor.project);
+            let directory = project.directory.read();
+            let (routing, routes_are_current) =
+                &*current_routing.entry(project.id).or_insert_with(|| {
+                    let routing = out.routing(&self.context, project.id);
+                    let is_current = has_current_routes(&routing, &directory);
+                    (routing, is_current)
+                });
             // A flapping monitor that is up for now must not be reported as down.
             if incident.up_since().is_some()
                 || watched.awaits_results(self.started, now)
@@ -56,7 +61,7 @@ impl Owner {
             }
             watched.state.refresh_incident(now);
             let (open, notify) = (watched.state.incident(), &watched.monitor.spec.notify);
-            if let Some(committed) = out.reroute(&self.context, &routing, open, notify, now) {
+            if let Some(committed) = out.reroute(&self.context, routing, open, notify, now) {
                 watched.state.complete(committed);
             }
         }

@@ -23,8 +23,7 @@ impl World {
 
     async fn mark(&self) {
         let engine = &self.scene.engine;
-        let statuses = &engine.heartbeats.statuses;
-        mark(&engine.context, statuses).await.unwrap();
+        mark(&engine.context).await.unwrap();
     }
 
     /// Since it was made.

@@ -38,7 +38,7 @@ pub(super) fn stream(pages: &PublicPages, one: &Arc<PublicPage>, uri: &Uri) -> R
     let reader = Reader {
         known: parameter(uri, "since").unwrap_or_default(),
         page: one.page.id.to_string(),
-        changes: pages.0.access.changes(),
+        changes: pages.0.access.changes(one),
         pages: pages.clone(),
         _place: place,
     };

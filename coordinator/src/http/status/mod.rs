@@ -29,7 +29,7 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use percent_encoding::percent_decode_str;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::duration;
 use vigilmon_common::id::StatusPageId;
@@ -69,7 +69,6 @@ struct Inner {
     public_url: String,
     /// Those of the dashboard.
     hosts: Arc<Hosts>,
-    changes: watch::Receiver<u64>,
     rendered: Mutex<HashMap<StatusPageId, Arc<Rendered>>>,
     /// Tells marks of this run of the process from those of others.
     boot: u64,
@@ -114,7 +113,6 @@ impl PublicPages {
     ) -> Self {
         let access = engine.into();
         Self(Arc::new(Inner {
-            changes: access.changes(),
             access,
             public_url: public_url.to_owned(),
             hosts,
@@ -159,7 +157,7 @@ impl PublicPages {
     /// The page as it stands now.
     fn current(&self, one: &Arc<PublicPage>) -> Arc<Rendered> {
         let inner = &self.0;
-        let change = *inner.changes.borrow();
+        let change = *inner.access.changes(one).borrow();
         let now = inner.access.clock().monotonic();
         let id = one.page.id;
         let mut all = inner

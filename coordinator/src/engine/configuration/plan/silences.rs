@@ -83,7 +83,10 @@ impl Planner<'_> {
                     Ok(silence) if silence.is_named() && !seen.insert(silence.name()) => {
                         self.twice(&at, &silence.name())
                     }
-                    Ok(silence) => declared.push((at, silence)),
+                    Ok(silence) => {
+                        let project = self.input.on.project;
+                        declared.push((at, Silence { project, ..silence }));
+                    }
                     Err(below) => self.note_below(&at, below),
                 }
             }

@@ -38,6 +38,7 @@ impl Planner<'_> {
                 self.twice(&at, page.slug.as_str());
                 continue;
             }
+            page.project = self.input.on.project;
             let mut stored = self.input.on.status_pages.values();
             match stored.find(|one| one.slug == page.slug) {
                 Some(former) => {

@@ -156,7 +156,10 @@ impl Planner<'_> {
                 spec,
                 ..former.saved_again(now)
             },
-            None => Monitor::new(self.new_id(MonitorId::new), spec, now),
+            None => Monitor {
+                project: self.input.on.project,
+                ..Monitor::new(self.new_id(MonitorId::new), spec, now)
+            },
         };
         self.out.monitors.push(Save {
             former: former.cloned(),
@@ -178,7 +181,10 @@ impl Planner<'_> {
             },
             None => {
                 let token = (self.input.new_token)();
-                Heartbeat::new(self.new_id(MonitorId::new), spec, token, now)
+                Heartbeat {
+                    project: self.input.on.project,
+                    ..Heartbeat::new(self.new_id(MonitorId::new), spec, token, now)
+                }
             }
         };
         self.out.heartbeats.push(Save {

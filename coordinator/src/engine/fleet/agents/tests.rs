@@ -75,8 +75,9 @@ async fn disconnect(scene: &Scene, agent: &Agent) {
 
 /// Runs the fleet owner's periodic work, after the commands that are already queued.
 async fn tick(scene: &Scene) {
-    let (command, done) =
-        fleet::command(|fleet| Box::pin(async move { fleet.tick().await.map_err(Failure::Store) }));
+    let (command, done) = fleet::command(&scene.engine.project, |fleet| {
+        Box::pin(async move { fleet.tick().await.map_err(Failure::Store) })
+    });
     assert!(scene.engine.fleet.send(command).await.is_ok());
     done.await.unwrap().unwrap();
 }

@@ -16,7 +16,7 @@ use vigilmon_common::notify::plan::outage_recipients;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use crate::engine::fleet::{Failure, Fleet};
+use crate::engine::fleet::{Failure, ProjectFleet};
 use crate::store::Change;
 
 /// The maximum number of incidents opened at a time. Each is a commit that delays the fleet owner's
@@ -26,7 +26,7 @@ const OPENED_MAX: usize = 50;
 /// Monitors share an incident only if they have the same severity and recipients.
 type Audience = (Severity, BTreeSet<ChannelId>);
 
-impl Fleet {
+impl ProjectFleet<'_> {
     pub(in crate::engine) async fn review_outages(&mut self, now: Time) -> Result<(), Failure> {
         if !self.unjudged.outages.begin_review(now) {
             return Ok(());
@@ -72,7 +72,7 @@ impl Fleet {
     }
 
     fn active_outages(&mut self) -> Vec<Arc<Incident>> {
-        let shared = &self.context.incidents;
+        let shared = &self.project.incidents;
         let mut active = match &self.unjudged.outages.incidents {
             Some(ids) => ids.iter().filter_map(|id| shared.get(*id)).collect(),
             None => shared.all(),
@@ -85,7 +85,7 @@ impl Fleet {
     /// The monitors that are failing without a quorum or were already reported, by name.
     fn outage_candidates(&self, reported: &BTreeSet<&str>) -> BTreeMap<String, Arc<Monitor>> {
         let directory = self.directory.read();
-        let statuses = self.context.statuses.read();
+        let statuses = self.project.statuses.read();
         let is_candidate = |monitor: &&Arc<Monitor>| {
             let status = statuses.get(&monitor.id);
             status.is_some_and(|summary| summary.status == Status::Unknown && summary.failing)
@@ -99,7 +99,7 @@ impl Fleet {
 
     /// A regional incident does not count, because most routes ignore it.
     fn has_global_incident(&self, view: &View) -> bool {
-        let incident = view.incident.and_then(|id| self.context.incidents.get(id));
+        let incident = view.incident.and_then(|id| self.project.incidents.get(id));
         incident.is_some_and(|incident| incident.scope == Scope::Global)
     }
 
@@ -132,7 +132,7 @@ impl Fleet {
             }
             Some(log) => log.open.as_mut().map(|open| relist(open, remaining)),
             // Resolved manually. Read it again, in case a comment was added during the review.
-            None => (self.context.incidents.get(incident.id))
+            None => (self.project.incidents.get(incident.id))
                 .map(|closed| relist(&mut Incident::clone(&closed), remaining)),
         };
         match revised {
@@ -147,7 +147,7 @@ impl Fleet {
         with_agents: &BTreeSet<Region>,
         now: Time,
     ) -> Result<(), Failure> {
-        let routing = self.context.routing.load_full();
+        let routing = self.project.routing();
         let mut groups: BTreeMap<Audience, Vec<(&str, &View)>> = BTreeMap::new();
         for (Monitor { spec, .. }, view) in monitors {
             let (name, labels) = (spec.name.as_str(), &spec.labels);
@@ -172,8 +172,8 @@ impl Fleet {
         for ((severity, channels), batch) in batches.into_iter().take(OPENED_MAX) {
             let cause = outages::cause(self.unused_outage_name(), batch, with_agents, now);
             let key = cause.key();
-            let log = self.system.entry(key.clone()).or_default();
-            let mut incident = *system::open(log, cause, self.context.epoch, now);
+            let log = self.fleet.system.entry(key.clone()).or_default();
+            let mut incident = *system::open(log, cause, self.fleet.context.epoch, now);
             incident.severity = *severity;
             let recipient = |channel: &ChannelId| NotifiedChannel {
                 channel: *channel,

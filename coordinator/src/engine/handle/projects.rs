@@ -1,0 +1,65 @@
+//! Selects the project that a handle acts on, and creates projects.
+
+use std::sync::Arc;
+
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::project::Project;
+
+use super::Handle;
+use crate::engine::command::{Actor, CommandError};
+use crate::engine::directory::Key;
+use crate::engine::projects::ProjectState;
+use crate::token;
+
+impl Handle {
+    /// The settings of this handle's project.
+    #[must_use]
+    pub fn project(&self) -> Arc<Project> {
+        self.project.settings()
+    }
+
+    /// A handle for the project with this name, if it exists.
+    #[must_use]
+    pub fn in_project(&self, name: &str) -> Option<Self> {
+        Some(self.bound_to(self.context.projects.named(name)?))
+    }
+
+    /// A handle for the project with this ID. If the project was removed, it is empty and rejects
+    /// all commands.
+    pub(crate) fn in_project_of(&self, id: ProjectId) -> Self {
+        self.bound_to(self.context.projects.get(id))
+    }
+
+    /// A handle for the only project that can have the key. See
+    /// [`Projects::owner`](crate::engine::projects::Projects::owner).
+    pub(crate) fn in_owner_of(&self, key: &Key) -> Self {
+        self.bound_to(self.context.projects.owner(key))
+    }
+
+    /// The only project that can have this token or ping key, and the secret's digest.
+    pub(super) fn secret_owner(&self, secret: &str) -> (Arc<ProjectState>, [u8; 32]) {
+        let digest = token::digest(secret);
+        (self.context.projects.owner(&Key::Secret(digest)), digest)
+    }
+
+    /// Creates an empty project.
+    ///
+    /// # Errors
+    /// The name is taken.
+    pub async fn create_project(
+        &self,
+        by: Actor,
+        project: Project,
+    ) -> Result<Arc<Project>, CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.create_project(&by, project).await }))
+            .await
+    }
+
+    fn bound_to(&self, project: Arc<ProjectState>) -> Self {
+        Self {
+            directory: project.directory.clone(),
+            project,
+            ..self.clone()
+        }
+    }
+}
