@@ -6,6 +6,7 @@
 #![warn(missing_docs)]
 #![deny(clippy::wildcard_enum_match_arm)]
 
+pub mod account;
 pub mod address;
 pub mod assertion;
 pub mod certificate;
