@@ -180,10 +180,11 @@ pub enum WatchError {
     Store(#[from] StoreError),
 }
 
-/// Somebody who is told every event behind a cursor, once and in order.
+/// Returns each of one project's events after a cursor, once and in order.
 pub struct Watcher {
     events: Events,
     stores: Stores,
+    project: ProjectId,
     cursor: PendingId,
     changed: watch::Receiver<u64>,
     _permit: OwnedSemaphorePermit,
@@ -194,6 +195,7 @@ impl Watcher {
     pub(crate) async fn from(
         events: &Events,
         stores: &Stores,
+        project: ProjectId,
         cursor: Option<PendingId>,
     ) -> Result<Self, WatchError> {
         let permit = Arc::clone(&events.watchers).try_acquire_owned();
@@ -206,6 +208,7 @@ impl Watcher {
         let watcher = Self {
             events: events.clone(),
             stores: stores.clone(),
+            project,
             cursor,
             changed: events.changed.subscribe(),
             _permit: permit,
@@ -227,7 +230,7 @@ impl Watcher {
     pub async fn next(&mut self) -> Result<Vec<EventRecord>, WatchError> {
         loop {
             self.changed.mark_unchanged();
-            let found = match self.events.after(self.cursor) {
+            let mut found = match self.events.after(self.cursor) {
                 Ok(found) => found,
                 Err(since) => {
                     self.is_kept().await?;
@@ -241,6 +244,10 @@ impl Watcher {
             };
             if let Some(last) = found.last() {
                 self.cursor = last.cursor;
+                found.retain(|event| event.project == self.project);
+                if found.is_empty() {
+                    continue;
+                }
                 return Ok(found);
             }
             // An error says that the engine is gone: nothing comes any more.
@@ -251,7 +258,7 @@ impl Watcher {
     }
 
     async fn is_kept(&self) -> Result<(), WatchError> {
-        let oldest = self.stores.history.events_dropped().await?;
+        let oldest = self.stores.history.events_dropped_in(self.project).await?;
         if self.cursor < oldest {
             return Err(WatchError::TooOld { oldest });
         }
@@ -312,7 +319,7 @@ mod tests {
     async fn a_watcher_goes_on_behind_its_cursor_over_a_restart_and_a_settling() {
         let stores = memory::stores(Epoch::from_bytes([1; 16]));
         let events = Events::new(CommitNo(0));
-        let mut watcher = Watcher::from(&events, &stores, None).await.unwrap();
+        let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, None).await.unwrap();
         publish(&events, &stores, 1).await;
         publish(&events, &stores, 2).await;
         assert_eq!(seconds(&watcher.next().await.unwrap()), [1, 2]);
@@ -323,11 +330,11 @@ mod tests {
 
         let newest = stores.state.load().await.unwrap().commit;
         let events = Events::new(newest);
-        let mut watcher = Watcher::from(&events, &stores, Some(seen)).await.unwrap();
+        let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(seen)).await.unwrap();
         assert_eq!(seconds(&watcher.next().await.unwrap()), [3, 4]);
         publish(&events, &stores, 5).await;
         assert_eq!(seconds(&watcher.next().await.unwrap()), [5]);
-        let mut all = Watcher::from(&events, &stores, Some(PendingId::START))
+        let mut all = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(PendingId::START))
             .await
             .unwrap();
         let mut found = all.next().await.unwrap();
@@ -335,6 +342,24 @@ mod tests {
             found.extend(all.next().await.unwrap());
         }
         assert_eq!(seconds(&found), [1, 2, 3, 4, 5], "each once");
+    }
+
+    #[tokio::test]
+    async fn a_watcher_skips_any_number_of_events_of_other_projects() {
+        let stores = memory::stores(Epoch::from_bytes([1; 16]));
+        let (live, project) = (Events::new(CommitNo(0)), ProjectId::from_bytes([7; 16]));
+        let mut changes = vec![event(1); 2 * GIVEN_MAX + 1];
+        let Some(Change::Record(HistoryRecord::Event(own))) = changes.last_mut() else {
+            unreachable!()
+        };
+        (own.project, own.at) = (project, Time::from_secs(2));
+        let underway = live.begin(&changes).unwrap();
+        let commit = stores.state.commit(changes).await.unwrap();
+        underway.committed(commit);
+        for events in [live, Events::new(commit)] {
+            let watcher = Watcher::from(&events, &stores, project, Some(PendingId::START));
+            assert_eq!(seconds(&watcher.await.unwrap().next().await.unwrap()), [2]);
+        }
     }
 
     #[tokio::test]
@@ -349,14 +374,14 @@ mod tests {
             .drop_before(Time::from_secs(50))
             .await
             .unwrap();
-        let old = Watcher::from(&events, &stores, Some(PendingId::START)).await;
+        let old = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(PendingId::START)).await;
         let Err(WatchError::TooOld { oldest }) = old else {
             panic!("it is no longer kept");
         };
-        let mut rest = Watcher::from(&events, &stores, Some(oldest)).await.unwrap();
+        let mut rest = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(oldest)).await.unwrap();
         assert_eq!(seconds(&rest.next().await.unwrap()), [100]);
         let ahead = PendingId::end_of(CommitNo(900));
-        let ahead = Watcher::from(&events, &stores, Some(ahead)).await;
+        let ahead = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(ahead)).await;
         assert!(matches!(ahead, Err(WatchError::Unknown { .. })));
     }
 }

@@ -26,7 +26,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::sync::Mutex;
 use vigilmon_common::heartbeat::Ping;
-use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
@@ -157,8 +157,20 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError>;
 
-    /// Incidents that left the state, of one monitor or of all, decided before `before`, newest
-    /// first.
+    /// A project's incidents that left the state, of one monitor or of all, decided before `before`,
+    /// newest first.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn incidents_in(
+        &self,
+        project: ProjectId,
+        monitor: Option<MonitorId>,
+        before: Time,
+        limit: usize,
+    ) -> Result<Vec<Incident>, StoreError>;
+
+    /// [`Self::incidents_in`] the `default` project.
     ///
     /// # Errors
     /// The store failed.
@@ -167,9 +179,22 @@ pub trait HistoryStore: Send + Sync {
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
-    ) -> Result<Vec<Incident>, StoreError>;
+    ) -> Result<Vec<Incident>, StoreError> {
+        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit).await
+    }
 
-    /// Audit entries before a place (time and place), newest first.
+    /// A project's audit entries before a position, newest first.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn audit_in(
+        &self,
+        project: ProjectId,
+        before: (Time, PendingId),
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>, StoreError>;
+
+    /// [`Self::audit_in`] the `default` project.
     ///
     /// # Errors
     /// The store failed.
@@ -177,7 +202,9 @@ pub trait HistoryStore: Send + Sync {
         &self,
         before: (Time, PendingId),
         limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError>;
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        self.audit_in(ProjectId::DEFAULT, before, limit).await
+    }
 
     /// Deliveries of a channel that come before `before`, newest first.
     ///
@@ -207,11 +234,19 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError>;
 
-    /// Up to which cursor events were dropped.
+    /// The cursor of a project's newest expired event.
     ///
     /// # Errors
     /// The store failed.
-    async fn events_dropped(&self) -> Result<PendingId, StoreError>;
+    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError>;
+
+    /// [`Self::events_dropped_in`] the `default` project.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
+ self.events_dropped_in(ProjectId::DEFAULT).await
+}
 
     /// Stores a group of pings, in the order of their numbers, which all are above
     /// [`Self::last_ping`]; drops the bodies of the pings named. Durable when it returns: in the
@@ -382,8 +417,7 @@ impl Stores {
         }
     }
 
-    /// Audit entries before a place (time and place), newest first: those of the history, and those
-    /// that are on their way there.
+    /// [`Self::audit_in`] the `default` project.
     ///
     /// # Errors
     /// A store failed.
@@ -392,16 +426,30 @@ impl Stores {
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
+        self.audit_in(ProjectId::DEFAULT, before, limit).await
+    }
+
+    /// A project's audit entries before a position, newest first, including those that have not yet
+    /// moved to the history.
+    ///
+    /// # Errors
+    /// A store failed.
+    pub async fn audit_in(
+        &self,
+        project: ProjectId,
+        before: (Time, PendingId),
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
         // First those on their way: what moves meanwhile is met twice rather than never.
         let pending = self.state.pending(usize::MAX).await?;
         let entry = |p: PendingRecord| match p.record.placed(p.id) {
-            HistoryRecord::Audit(entry) => Some(entry),
+            HistoryRecord::Audit(entry) if entry.project == project => Some(entry),
             _ => None,
         };
         let young = pending.into_iter().filter_map(entry);
         let mut all: Vec<_> = young.collect();
         // One more: of an entry without a commit the key is a little smaller than its place says.
-        all.extend(self.history.audit(before, limit + 1).await?);
+        all.extend(self.history.audit_in(project, before, limit + 1).await?);
         all.retain(|e| (e.at, e.place) < before);
         all.sort_by_key(|e| std::cmp::Reverse((e.at, e.place)));
         all.dedup_by_key(|e| (e.at, e.place));

@@ -14,12 +14,13 @@ use crate::metrics::Snapshot;
 use crate::store::PendingId;
 
 impl Handle {
-    /// Watches transitions from behind a cursor on; `None`: from now on.
+    /// Streams the project's events after a cursor, or its new events if there is none.
     ///
     /// # Errors
     /// The cursor is too old or unknown, or there are too many watchers.
     pub async fn watch(&self, cursor: Option<PendingId>) -> Result<Watcher, WatchError> {
-        Watcher::from(&self.context.events, &self.context.stores, cursor).await
+        let context = &self.context;
+        Watcher::from(&context.events, &context.stores, self.project.id, cursor).await
     }
 
     /// The present life of the stores.

@@ -1,4 +1,4 @@
-//! Incidents of all times: those that the state holds and those that only the history has.
+//! Lookups of a project's incidents, both in the state and in the history.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -90,7 +90,7 @@ impl Handle {
         let mut before = Time::FAR_FUTURE;
         loop {
             let history = &self.stores().history;
-            let older = history.incidents(None, before, SEARCH_STEP).await;
+            let older = history.incidents_in(self.project.id, None, before, SEARCH_STEP).await;
             let older = older.map_err(unavailable)?;
             let last = older.last().map(|one| one.decided_at);
             let full = older.len() == SEARCH_STEP;
@@ -119,7 +119,7 @@ impl Handle {
         if !only_open {
             let before = place.map_or(Time::FAR_FUTURE, |place| place.decided);
             let history = &self.stores().history;
-            let older = history.incidents(monitor, before, limit).await;
+            let older = history.incidents_in(self.project.id, monitor, before, limit).await;
             all.extend(older.map_err(unavailable)?.into_iter().map(Arc::new));
         }
         all.retain(|one| place.is_none_or(|place| IncidentPlace::of(one) < place));

@@ -1,7 +1,9 @@
 //! Events on disk: by their cursors, until they are old.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow::{Break, Continue};
 
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 
 use super::key;
@@ -11,7 +13,7 @@ use crate::store::record::{self, Stored};
 use crate::store::tables::{Put, Table, Tables};
 use crate::store::{EventRecord, PendingId};
 
-/// The cursor of the newest event that was dropped.
+/// The key of a project's newest expired event begins with this.
 const DROPPED: &[u8] = b"events-dropped";
 /// Most events that are dropped at once.
 const DROP_MAX: usize = 1000;
@@ -35,9 +37,9 @@ pub(super) fn after(
     Ok(found)
 }
 
-/// Up to which cursor events were dropped.
-pub(super) fn dropped(tables: &dyn Tables) -> Result<PendingId, Cause> {
-    match tables.get(Table::Meta, DROPPED)? {
+/// The cursor of a project's newest expired event. Events of other projects do not invalidate its cursors.
+pub(super) fn dropped(tables: &dyn Tables, project: ProjectId) -> Result<PendingId, Cause> {
+    match tables.get(Table::Meta, &dropped_key(project))? {
         Some(value) => Ok(read(&value)?.cursor),
         None => Ok(PendingId::START),
     }
@@ -47,19 +49,26 @@ pub(super) fn dropped(tables: &dyn Tables) -> Result<PendingId, Cause> {
 pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     loop {
         let mut puts: Vec<Put> = Vec::new();
-        let mut newest = None;
+        let mut newest = BTreeMap::new();
         tables.scan(Table::Events, (&[], key::END), false, |key, value| {
-            if puts.len() == DROP_MAX || read(value)?.at >= time {
+            let event = read(value)?;
+            if puts.len() == DROP_MAX || event.at >= time {
                 return Ok(Break(()));
             }
             puts.push((Table::Events, key.to_vec(), None));
-            newest = Some(value.to_vec());
+            newest.insert(dropped_key(event.project), value.to_vec());
             Ok(Continue(()))
         })?;
-        let Some(newest) = newest else { return Ok(()) };
-        puts.push((Table::Meta, DROPPED.to_vec(), Some(newest)));
+        if puts.is_empty() {
+            return Ok(());
+        }
+        puts.extend(newest.into_iter().map(|(key, event)| (Table::Meta, key, Some(event))));
         tables.write(puts, true)?;
     }
+}
+
+fn dropped_key(project: ProjectId) -> Vec<u8> {
+    [DROPPED, &key::project(project)].concat()
 }
 
 fn read(value: &[u8]) -> Result<EventRecord, Cause> {

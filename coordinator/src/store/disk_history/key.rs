@@ -1,6 +1,6 @@
 //! Keys of the history: big-endian tuples, so that the bytes sort as their parts do.
 
-use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
+use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::identity;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
@@ -121,8 +121,22 @@ pub(super) fn time_of(bytes: &[u8]) -> Option<Time> {
     Some(Time::from_millis(number.cast_signed()))
 }
 
-pub(super) fn audit(at: Time, place: PendingId) -> Vec<u8> {
-    Key::new().time(at).bytes(&event(place)).done()
+/// The prefix of a project's audit entries and incidents, so that a query reads only its own range.
+/// `default` has none. The other prefixes sort before every timestamp.
+pub(super) fn project(project: ProjectId) -> Vec<u8> {
+    match project.is_default() {
+        true => Vec::new(),
+        false => Key::new().bytes(&[0]).bytes(project.as_bytes()).done(),
+    }
+}
+
+/// The start of a project's range.
+pub(super) fn project_start(id: ProjectId) -> Vec<u8> {
+    if id.is_default() { vec![1] } else { project(id) }
+}
+
+pub(super) fn audit(owner: ProjectId, at: Time, place: PendingId) -> Vec<u8> {
+    Key(project(owner)).time(at).bytes(&event(place)).done()
 }
 
 pub(super) fn deliveries(channel: ChannelId, at: Time) -> Vec<u8> {
@@ -175,12 +189,12 @@ pub(super) fn event(cursor: PendingId) -> Vec<u8> {
     of_commit.bytes(&cursor.place.to_be_bytes()).done()
 }
 
-pub(super) fn incidents(at: Time) -> Vec<u8> {
-    Key::new().time(at).done()
+pub(super) fn incidents(owner: ProjectId, at: Time) -> Vec<u8> {
+    Key(project(owner)).time(at).done()
 }
 
-pub(super) fn incident(at: Time, id: IncidentId) -> Vec<u8> {
-    Key::new().time(at).bytes(id.as_bytes()).done()
+pub(super) fn incident(owner: ProjectId, at: Time, id: IncidentId) -> Vec<u8> {
+    Key(project(owner)).time(at).bytes(id.as_bytes()).done()
 }
 
 pub(super) fn incidents_of(monitor: MonitorId, at: Time) -> Vec<u8> {

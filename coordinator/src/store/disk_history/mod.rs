@@ -33,7 +33,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use vigilmon_common::heartbeat::Ping;
-use vigilmon_common::id::{ChannelId, Epoch, MonitorId};
+use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
@@ -259,22 +259,22 @@ impl HistoryStore for DiskHistory {
         self.run(move |tables| read::results(tables, &query)).await
     }
 
-    async fn incidents(
-        &self,
+    async fn incidents_in(
+        &self, project: ProjectId,
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
-        self.run(move |tables| read::incidents(tables, monitor, before, limit))
+        self.run(move |tables| read::incidents(tables, project, monitor, before, limit))
             .await
     }
 
-    async fn audit(
-        &self,
+    async fn audit_in(
+        &self, project: ProjectId,
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.run(move |tables| read::audit(tables, before, limit))
+        self.run(move |tables| read::audit(tables, project, before, limit))
             .await
     }
 
@@ -303,8 +303,8 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
-        self.run(events::dropped).await
+    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
+        self.run(move |tables| events::dropped(tables, project)).await
     }
 
     async fn append_pings(
@@ -431,7 +431,7 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
         HistoryRecord::Audit(e) => {
             vec![(
                 Table::Audit,
-                key::audit(e.at, e.place),
+                key::audit(e.project, e.at, e.place),
                 Some(record::encode(e)),
             )]
         }
@@ -447,11 +447,11 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
             vec![(Table::Events, key::event(e.cursor), Some(record::encode(e)))]
         }
         HistoryRecord::Incident(i) => {
-            let key = key::incident(i.decided_at, i.id);
+            let key = key::incident(i.project(), i.decided_at, i.id);
             let mut puts = vec![(Table::Incidents, key, Some(record::encode(&**i)))];
             if let Subject::Monitor(facts) = &i.subject {
                 let of_monitor = key::incident_of(facts.id, i.decided_at, i.id);
-                puts.push((Table::IncidentsOf, of_monitor, Some(Vec::new())));
+                puts.push((Table::IncidentsOf, of_monitor, Some(key::project(i.project()))));
             }
             puts.extend(marks::of_incident(i));
             puts

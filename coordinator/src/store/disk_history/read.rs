@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
 
@@ -147,26 +147,28 @@ fn newest_first<T: Stored>(
 
 pub(super) fn incidents(
     tables: &dyn Tables,
+    project: ProjectId,
     monitor: Option<MonitorId>,
     before: Time,
     limit: usize,
 ) -> Result<Vec<Incident>, Cause> {
     let Some(monitor) = monitor else {
-        let range = (&[][..], &*key::incidents(before));
+        let range = (&*key::project_start(project), &*key::incidents(project, before));
         return newest_first(tables, Table::Incidents, range, limit);
     };
     let first = key::incidents_of(monitor, Time::from_millis(i64::MIN));
     let range = (&*first, &*key::incidents_of(monitor, before));
     let mut found = Vec::new();
-    tables.scan(Table::IncidentsOf, range, true, |key, _| {
-        if found.len() == limit {
+    tables.scan(Table::IncidentsOf, range, true, |key, prefix| {
+        // The value is the prefix of the monitor's project.
+        if found.len() == limit || prefix != key::project(project) {
             return Ok(Break(()));
         }
         // Behind shard and monitor stands the key of the incident itself.
         let of = key
             .get(17..)
             .ok_or_else(|| Cause::new("an incident has no key"))?;
-        let value = tables.get(Table::Incidents, of)?;
+        let value = tables.get(Table::Incidents, &[prefix, of].concat())?;
         let value = value.ok_or_else(|| Cause::new("a monitor refers to a missing incident"))?;
         found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);
         Ok(Continue(()))
@@ -176,10 +178,11 @@ pub(super) fn incidents(
 
 pub(super) fn audit(
     tables: &dyn Tables,
+    project: ProjectId,
     (at, place): (Time, PendingId),
     limit: usize,
 ) -> Result<Vec<AuditEntry>, Cause> {
-    let range = (&[][..], &*key::audit(at, place));
+    let range = (&*key::project_start(project), &*key::audit(project, at, place));
     newest_first(tables, Table::Audit, range, limit)
 }
 

@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use vigilmon_common::heartbeat::Ping;
-use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
+use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
 use vigilmon_common::result::Run;
@@ -42,7 +42,7 @@ struct Inner {
     deliveries: BTreeMap<(ChannelId, DeliveryPlace), DeliveryRecord>,
     spans: BTreeMap<(MonitorId, Time, AgentId), AssignmentSpan>,
     events: BTreeMap<PendingId, EventRecord>,
-    events_dropped: Option<PendingId>,
+    events_dropped: BTreeMap<ProjectId, PendingId>,
     pings: Pings,
     marks: BTreeMap<(Time, Marked), Mark>,
     /// Hours whose results are not in their summaries yet.
@@ -116,8 +116,8 @@ impl HistoryStore for MemoryHistory {
         Ok(query.select(found.cloned().collect()))
     }
 
-    async fn incidents(
-        &self,
+    async fn incidents_in(
+        &self, project: ProjectId,
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
@@ -130,18 +130,18 @@ impl HistoryStore for MemoryHistory {
         };
         let inner = self.inner();
         let earlier = inner.incidents.values().rev();
-        let earlier = earlier.filter(|i| i.decided_at < before);
+        let earlier = earlier.filter(|i| i.decided_at < before && i.project() == project);
         Ok(earlier.filter(is_wanted).take(limit).cloned().collect())
     }
 
-    async fn audit(
-        &self,
+    async fn audit_in(
+        &self, project: ProjectId,
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
         self.health.check()?;
         let inner = self.inner();
-        let earlier = inner.audit.range(..before).rev();
+        let earlier = inner.audit.range(..before).rev().filter(|(_, e)| e.project == project);
         Ok(earlier.take(limit).map(|(_, e)| e.clone()).collect())
     }
 
@@ -184,8 +184,9 @@ impl HistoryStore for MemoryHistory {
         Ok(later.take(limit).map(|(_, e)| e.clone()).collect())
     }
 
-    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
-        Ok(self.inner().events_dropped.unwrap_or(PendingId::START))
+    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
+        let dropped = self.inner().events_dropped.get(&project).copied();
+        Ok(dropped.unwrap_or(PendingId::START))
     }
 
     async fn append_pings(
@@ -335,8 +336,8 @@ impl HistoryStore for MemoryHistory {
             if oldest.get().at >= time {
                 break;
             }
-            let cursor = oldest.remove().cursor;
-            inner.events_dropped = Some(cursor);
+            let event = oldest.remove();
+            inner.events_dropped.insert(event.project, event.cursor);
         }
         Ok(())
     }

@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::incident::Subject;
 use vigilmon_common::time::Time;
 
 use super::super::bed::Bed;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::store::{
-    AuditEntry, Change, DeliveryPlace, HistoryNo, HistoryRecord, PendingId, RegionResult,
+    AuditEntry, Change, DeliveryPlace, EventRecord, HistoryNo, HistoryRecord, PendingId, RegionResult,
     ResultQuery, SEAL_AGE, StoreError,
 };
 
@@ -27,6 +29,7 @@ on_every_engine! {
     days_are_dropped_whole
     records_reach_the_history_once
     incidents_of_one_monitor_or_of_all
+    each_project_reads_only_its_own_records
     a_closed_store_says_so
 }
 
@@ -353,6 +356,51 @@ async fn incidents_of_one_monitor_or_of_all(bed: &mut Bed) {
         .await
         .unwrap();
     assert_eq!(of_one, [samples::incident(2, 10)]);
+}
+
+async fn each_project_reads_only_its_own_records(bed: &mut Bed) {
+    let projects = [[0; 16], [1; 16], [0xff; 16]].map(ProjectId::from_bytes);
+    let project = |n: u64| projects[usize::try_from(n % 3).unwrap()];
+    let entry = |n| AuditEntry {
+        project: project(n),
+        ..samples::audit(n)
+    };
+    let incident = |n| {
+        let mut incident = samples::incident(n, 10);
+        if let Subject::Monitor(facts) = &mut incident.subject {
+            facts.project = project(n);
+        }
+        incident
+    };
+    let event = |n| EventRecord {
+        cursor: entry(n).place,
+        at: entry(n).at,
+        event: "incident.opened".to_owned(),
+        data: "{}".to_owned(),
+        project: project(n),
+    };
+    let records = (3..12).flat_map(|n| {
+        [
+            HistoryRecord::Audit(entry(n)),
+            HistoryRecord::Incident(Box::new(incident(n))),
+            HistoryRecord::Event(event(n)),
+        ]
+    });
+    bed.stores.history.record(records.collect()).await.unwrap();
+    bed.stores.history.drop_before(event(6).at).await.unwrap();
+    bed.reopen().await;
+    let (history, end) = (&bed.stores.history, Time::FAR_FUTURE);
+    for n in 3..6 {
+        let own = project(n);
+        let entries = history.audit_in(own, (end, PendingId::START), 9).await;
+        assert_eq!(entries.unwrap(), [n + 6, n + 3, n].map(entry));
+        let incidents = history.incidents_in(own, None, end, 2).await;
+        assert_eq!(incidents.unwrap(), [n + 6, n + 3].map(incident));
+        let of_monitor = |n| history.incidents_in(own, Some(samples::monitor_id(n)), end, 9);
+        assert_eq!(of_monitor(n).await.unwrap(), [incident(n)]);
+        assert!(of_monitor(n + 1).await.unwrap().is_empty());
+        assert_eq!(history.events_dropped_in(own).await.unwrap(), event(n).cursor);
+    }
 }
 
 async fn a_closed_store_says_so(bed: &mut Bed) {
