@@ -21,6 +21,7 @@ use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::incident_service_client::IncidentServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
+use vigilmon_proto::v1::project_service_client::ProjectServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 use vigilmon_proto::v1::sign_in_service_client::SignInServiceClient;
@@ -89,6 +90,7 @@ services! {
     routes: RouteServiceClient,
     silences: SilenceServiceClient,
     status_pages: StatusPageServiceClient,
+    projects: ProjectServiceClient,
     fleet: FleetServiceClient,
     tokens: TokenServiceClient,
     audit: AuditServiceClient,

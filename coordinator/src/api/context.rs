@@ -146,6 +146,20 @@ impl Viewer {
         self.role() == Role::Admin && self.token().project == DEFAULT_PROJECT
     }
 
+    /// The current settings of the selected project.
+    pub(crate) fn project_settings(&self) -> Arc<Project> {
+        self.engine().project()
+    }
+
+    /// The projects that the caller can select, sorted by name, with the caller's role in each.
+    pub(crate) fn projects(&self) -> Vec<(Arc<Project>, Role)> {
+        let all = match self.is_operator() {
+            true => self.engine().all_projects(),
+            false => vec![self.project_settings()],
+        };
+        all.into_iter().map(|it| (it, self.role())).collect()
+    }
+
     /// The context for the project that a request selects. An empty name keeps the current project.
     pub(crate) fn in_project(self, name: &str) -> Result<Self> {
         let own = self.project();

@@ -60,6 +60,7 @@ impl Subscription {
     async fn next(&mut self) -> Result<v1::Event> {
         loop {
             self.ctx.reauthenticate()?;
+            self.ctx.require_project()?;
             let epoch = self.ctx.epoch();
             if let Some(event) = self.ready.pop_front() {
                 return Ok(to_wire(event, epoch));

@@ -92,6 +92,12 @@ methods! {
     "ChannelService/Test" Editor delivery::test;
     "ChannelService/ResendDelivery" Editor delivery::resend;
 
+    "ProjectService/ListProjects" Viewer project::list;
+    "ProjectService/GetProject" Viewer project::get;
+    "ProjectService/CreateProject" Operator project::create, project::validate_create;
+    "ProjectService/UpdateProject" Operator project::update, project::validate_update;
+    "ProjectService/DeleteProject" Operator project::delete;
+
     "FleetService/ListAgents" Viewer fleet::list_agents;
     "FleetService/GetAgent" Viewer fleet::get_agent;
     "FleetService/ListRegions" Viewer fleet::list_regions;

@@ -42,6 +42,7 @@ pub(crate) mod monitor;
 mod names;
 mod page;
 pub(crate) mod ping;
+pub(crate) mod project;
 mod result;
 pub(crate) mod route;
 mod sign_in;

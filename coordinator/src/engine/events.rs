@@ -319,7 +319,9 @@ mod tests {
     async fn a_watcher_goes_on_behind_its_cursor_over_a_restart_and_a_settling() {
         let stores = memory::stores(Epoch::from_bytes([1; 16]));
         let events = Events::new(CommitNo(0));
-        let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, None).await.unwrap();
+        let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, None)
+            .await
+            .unwrap();
         publish(&events, &stores, 1).await;
         publish(&events, &stores, 2).await;
         assert_eq!(seconds(&watcher.next().await.unwrap()), [1, 2]);
@@ -330,7 +332,9 @@ mod tests {
 
         let newest = stores.state.load().await.unwrap().commit;
         let events = Events::new(newest);
-        let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(seen)).await.unwrap();
+        let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(seen))
+            .await
+            .unwrap();
         assert_eq!(seconds(&watcher.next().await.unwrap()), [3, 4]);
         publish(&events, &stores, 5).await;
         assert_eq!(seconds(&watcher.next().await.unwrap()), [5]);
@@ -378,7 +382,9 @@ mod tests {
         let Err(WatchError::TooOld { oldest }) = old else {
             panic!("it is no longer kept");
         };
-        let mut rest = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(oldest)).await.unwrap();
+        let mut rest = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(oldest))
+            .await
+            .unwrap();
         assert_eq!(seconds(&rest.next().await.unwrap()), [100]);
         let ahead = PendingId::end_of(CommitNo(900));
         let ahead = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(ahead)).await;

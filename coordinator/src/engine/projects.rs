@@ -42,6 +42,11 @@ impl ProjectState {
         self.settings.load_full()
     }
 
+    pub(crate) fn set_settings(&self, settings: Project) {
+        self.settings.store(Arc::new(settings));
+        self.notify_pages();
+    }
+
     pub(crate) fn routing(&self) -> Arc<Routing> {
         self.routing.load_full()
     }
@@ -145,6 +150,21 @@ impl Projects {
         let project = new_state(settings, directory, &self.0.public_url, self.0.epoch);
         self.insert(Arc::clone(&project));
         project
+    }
+
+    /// Unregisters a project and empties it, so that requests in progress find nothing.
+    pub(crate) fn remove(&self, project: &ProjectState) {
+        {
+            let mut all = self.write();
+            all.by_name.remove(project.settings().name.as_str());
+            all.by_id.remove(&project.id);
+        }
+        self.0.index.remove_project(project.id);
+        *project.directory.write() = Directory::new(project.id, &Index::default());
+        for incident in project.incidents.all() {
+            project.incidents.remove(incident.id);
+        }
+        project.notify_pages();
     }
 
     /// Derives the project's routing from its directory.

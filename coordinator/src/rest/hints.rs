@@ -41,6 +41,7 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("--for 2h or --until 07:00", "`duration_seconds` or `until`"),
     ("--at 22:00", "22:00"),
     ("--overlap 0s", "`\"overlap_seconds\": 0`"),
+    ("remove it with --force", "add `?force=true` to remove it"),
     ("--force", "`\"force\": true`"),
     ("--for", "`duration_seconds`"),
     ("--at", "`at`"),

@@ -167,6 +167,12 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/status-pages/{ref}/posts", "StatusPageService/CreatePost", "createPost"),
     route(Delete, "/status-pages/{ref}/posts/{number}", "StatusPageService/DeletePost", "deletePost"),
 
+    route(Get,    "/projects", "ProjectService/ListProjects", "listProjects"),
+    route(Post,   "/projects", "ProjectService/CreateProject", "createProject"),
+    route(Get,    "/projects/{ref}", "ProjectService/GetProject", "getProject"),
+    route(Patch,  "/projects/{ref}", "ProjectService/UpdateProject", "updateProject").ref_field("name"),
+    route(Delete, "/projects/{ref}", "ProjectService/DeleteProject", "deleteProject"),
+
     route(Get,    "/regions", "FleetService/ListRegions", "listRegions"),
     route(Post,   "/regions", "FleetService/CreateRegion", "createRegion"),
     route(Patch,  "/regions/{ref}", "FleetService/UpdateRegion", "updateRegion").ref_field("id"),

@@ -89,6 +89,7 @@ pub enum Change {
     RemoveApiToken(TokenId),
     /// How often a system cause, such as `region_lost:us-east`, has opened an incident.
     PutGeneration(String, u64),
+    RemoveGeneration(String),
     /// The revision of the assignments.
     SetRevision(u64),
     /// Results up to this group have been applied.

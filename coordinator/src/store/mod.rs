@@ -180,7 +180,8 @@ pub trait HistoryStore: Send + Sync {
         before: Time,
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
-        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit).await
+        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit)
+            .await
     }
 
     /// A project's audit entries before a position, newest first.
@@ -245,8 +246,8 @@ pub trait HistoryStore: Send + Sync {
     /// # Errors
     /// The store failed.
     async fn events_dropped(&self) -> Result<PendingId, StoreError> {
- self.events_dropped_in(ProjectId::DEFAULT).await
-}
+        self.events_dropped_in(ProjectId::DEFAULT).await
+    }
 
     /// Stores a group of pings, in the order of their numbers, which all are above
     /// [`Self::last_ping`]; drops the bodies of the pings named. Durable when it returns: in the

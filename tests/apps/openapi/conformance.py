@@ -91,6 +91,7 @@ def create_objects(api: Api) -> None:
     ]:
         data = api.call(name)
         objects[collection] = {"ref": data.get("token", data)["id"]}
+    objects["projects"] = {"ref": api.call("createProject")["name"]}
     objects["config"] = {"id": objects["monitors"]["ref"]}
     objects["status-pages"]["number"] = api.call("createPost")["number"]
     objects["agents"] = {"ref": sandbox.until("an agent connects", lambda: api.call("listAgents"))[0]["id"]}
@@ -121,6 +122,7 @@ def call_remaining_operations(api: Api) -> None:
     # These end or remove objects, so their order matters.
     last = ["resolveIncident", "deletePost", "deleteStatusPage", "deleteSilence", "deleteRoute", "deleteChannel"]
     last += ["deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent", "revokeAgentToken", "revokeToken"]
+    last += ["deleteProject"]
     for name in [*sorted(api.uncalled - set(last)), *last]:
         api.call(name)
 

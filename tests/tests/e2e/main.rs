@@ -43,6 +43,7 @@ mod openapi;
 mod outbound_proxy;
 mod pages;
 mod ping;
+mod projects;
 mod promises;
 mod provisioning;
 mod public_pages;

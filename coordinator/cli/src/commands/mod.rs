@@ -20,6 +20,7 @@ mod heartbeat;
 mod incident;
 mod manual;
 mod monitor;
+mod project;
 mod region;
 mod route;
 mod selection;
@@ -69,6 +70,9 @@ pub(crate) enum Command {
     /// Manage regions
     #[command(subcommand)]
     Region(region::RegionCommand),
+    /// Manage projects and their plans
+    #[command(subcommand)]
+    Project(project::ProjectCommand),
     /// Inspect the coordinators that share a database
     #[command(subcommand)]
     Coordinator(coordinator::CoordinatorCommand),
@@ -166,6 +170,7 @@ pub(crate) fn run(
             Command::Maintenance(command) => {
                 silence::run_maintenance(command, &client, format).await
             }
+            Command::Project(command) => project::run(command, &client, format).await,
             Command::Region(command) => region::run(command, &client, format).await,
             Command::Token(command) => token::run(command, &client, format).await,
             Command::Watch(args) => watch::run(args, &client, format).await,

@@ -1,8 +1,11 @@
 //! What only admins and operators can do.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::name::{Name, Region};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 
 use super::{Admin, Operator};
@@ -24,7 +27,8 @@ impl Admin {
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>> {
-        Ok(self.engine().stores().audit(before, limit).await?)
+        let (engine, project) = (self.engine(), self.project_settings().id);
+        Ok(engine.stores().audit_in(project, before, limit).await?)
     }
 
     /// Creates a sign-in link that is tied to the caller's token, and returns its secret.
@@ -49,6 +53,20 @@ impl Admin {
 }
 
 impl Operator {
+    pub(in crate::api) async fn create_project(&self, project: Project) -> Result<Arc<Project>> {
+        // The audit entry belongs to `default`, whichever project is selected.
+        Ok(self
+            .api()
+            .engine
+            .create_project(self.actor(), project)
+            .await?)
+    }
+
+    commands! {
+        update_project(edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static) -> ();
+        remove_project(force: bool) -> ();
+    }
+
     delegate! {
         pub(in crate::api) fn stores() -> &Stores;
     }

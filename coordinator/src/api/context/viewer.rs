@@ -21,7 +21,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
 
 use super::{Resources, Viewer};
-use crate::api::Result;
+use crate::api::{Object, Result, not_found};
 use crate::engine::{
     CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorStatuses,
     PublicPage, Standing, UptimeLately, Waiting, WatchError, Watched, Watcher,
@@ -36,6 +36,14 @@ impl Viewer {
     /// Drop the guard before awaiting or taking another one.
     pub(in crate::api) fn directory(&self) -> RwLockReadGuard<'_, Directory> {
         self.engine().directory().read()
+    }
+
+    /// Fails once the selected project has been removed, even if its name is in use again.
+    pub(in crate::api) fn require_project(&self) -> Result<()> {
+        match self.engine().is_removed() {
+            true => Err(not_found(Object::Project, self.project())),
+            false => Ok(()),
+        }
     }
 
     pub(crate) fn channel_name(&self, id: ChannelId) -> Option<Name> {
@@ -154,7 +162,10 @@ impl Viewer {
 
     /// The cursor in front of the oldest retained event.
     pub(in crate::api) async fn oldest_cursor(&self) -> Result<PendingId> {
-        Ok(self.engine().stores().history.events_dropped().await?)
+        let history = &self.engine().stores().history;
+        Ok(history
+            .events_dropped_in(self.project_settings().id)
+            .await?)
     }
 
     pub(in crate::api) async fn coordinators(&self) -> Result<Vec<Listed>> {

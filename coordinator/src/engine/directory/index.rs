@@ -38,6 +38,11 @@ impl Index {
         let all = self.0.read().unwrap_or_else(PoisonError::into_inner);
         all.get(key).copied().unwrap_or_default()
     }
+
+    pub(crate) fn remove_project(&self, project: ProjectId) {
+        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|_, owner| *owner != project);
+    }
 }
 
 /// One project's write access to the index.

@@ -90,7 +90,7 @@ impl ProjectFleet<'_> {
     }
 
     /// What is open closes first, as when one monitor is removed.
-    async fn close_all(&self, gone: &[Arc<Monitor>]) -> Result<(), Failure> {
+    pub(super) async fn close_all(&self, gone: &[Arc<Monitor>]) -> Result<(), Failure> {
         let mut waiting = Vec::with_capacity(gone.len());
         for monitor in gone {
             let (done, closed) = oneshot::channel();

@@ -42,6 +42,7 @@ mod heartbeats;
 mod monitors;
 mod own_downtime;
 mod ping_urls;
+mod project_removal;
 mod projects;
 mod provision;
 mod quarantine;

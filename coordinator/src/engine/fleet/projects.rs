@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use vigilmon_common::duration;
+use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 
 use super::{Failure, ProjectFleet};
@@ -24,7 +26,7 @@ impl ProjectFleet<'_> {
             .into());
         }
         let (object, now) = (format!("project {}", project.id), self.context.clock.now());
-        let detail = format!("plan {}", project.plan);
+        let detail = describe(&project);
         let changes = vec![
             Change::PutProject(project.clone()),
             audit::entry(by, "project.create", &object, name, &detail, now),
@@ -32,4 +34,53 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         Ok(self.context.projects.add(project).settings())
     }
+
+    pub(crate) async fn update_project(
+        &mut self,
+        by: &Actor,
+        edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send,
+    ) -> Result<(), Failure> {
+        let former = self.project.settings();
+        if former.id.is_default() {
+            return Err(CommandError::Refused {
+                message: "the `default` project cannot be changed".to_owned(),
+                hint: "it is always trusted and unlimited; create another project instead"
+                    .to_owned(),
+            }
+            .into());
+        }
+        let project = edit(&former)?;
+        if project == *former {
+            return Ok(());
+        }
+        let (object, now) = (format!("project {}", project.id), self.context.clock.now());
+        let (name, detail) = (project.name.as_str(), describe(&project));
+        let entry = audit::entry(by, "project.update", &object, name, &detail, now);
+        // Both the project's admins and the operators see the change in their audit log.
+        let mut changes = vec![Change::PutProject(project.clone()), entry.clone()];
+        audit::assign(&mut changes, project.id);
+        changes.push(entry);
+        self.fleet.commit(changes).await?;
+        self.project.set_settings(project);
+        Ok(())
+    }
+}
+
+/// A project's settings, for the audit log.
+fn describe(project: &Project) -> String {
+    let (overrides, plan) = (project.overrides, project.plan);
+    let trust = if project.trusted {
+        "trusted"
+    } else {
+        "untrusted"
+    };
+    let parts = [
+        Some(format!("plan {plan}, {trust}")),
+        overrides.monitors.map(|max| format!("max monitors {max}")),
+        overrides
+            .min_every
+            .map(|min| format!("min interval {}", duration::format(min))),
+        overrides.mails.map(|max| format!("max emails {max}")),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }

@@ -90,7 +90,9 @@ impl Handle {
         let mut before = Time::FAR_FUTURE;
         loop {
             let history = &self.stores().history;
-            let older = history.incidents_in(self.project.id, None, before, SEARCH_STEP).await;
+            let older = history
+                .incidents_in(self.project.id, None, before, SEARCH_STEP)
+                .await;
             let older = older.map_err(unavailable)?;
             let last = older.last().map(|one| one.decided_at);
             let full = older.len() == SEARCH_STEP;
@@ -119,7 +121,9 @@ impl Handle {
         if !only_open {
             let before = place.map_or(Time::FAR_FUTURE, |place| place.decided);
             let history = &self.stores().history;
-            let older = history.incidents_in(self.project.id, monitor, before, limit).await;
+            let older = history
+                .incidents_in(self.project.id, monitor, before, limit)
+                .await;
             all.extend(older.map_err(unavailable)?.into_iter().map(Arc::new));
         }
         all.retain(|one| place.is_none_or(|place| IncidentPlace::of(one) < place));

@@ -1,8 +1,9 @@
-//! Selects the project that a handle acts on, and creates projects.
+//! Selects the project that a handle acts on, and manages projects.
 
 use std::sync::Arc;
 
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 
 use super::Handle;
@@ -53,6 +54,32 @@ impl Handle {
     ) -> Result<Arc<Project>, CommandError> {
         self.fleet(move |fleet| Box::pin(async move { fleet.create_project(&by, project).await }))
             .await
+    }
+
+    /// Changes the settings of this handle's project.
+    pub(crate) async fn update_project(
+        &self,
+        by: Actor,
+        edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static,
+    ) -> Result<(), CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.update_project(&by, edit).await }))
+            .await
+    }
+
+    /// Removes this handle's project. Without `force`, it must be empty.
+    pub(crate) async fn remove_project(&self, by: Actor, force: bool) -> Result<(), CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.remove_project(&by, force).await }))
+            .await
+    }
+
+    /// The settings of all projects, sorted by name.
+    pub(crate) fn all_projects(&self) -> Vec<Arc<Project>> {
+        let all = self.context.projects.all();
+        all.iter().map(|project| project.settings()).collect()
+    }
+
+    pub(crate) fn is_removed(&self) -> bool {
+        self.context.projects.find(self.project.id).is_none()
     }
 
     fn bound_to(&self, project: Arc<ProjectState>) -> Self {

@@ -132,6 +132,7 @@ const ADMIN_RPCS: &str = "
     AdminService/Backup AdminService/Diagnose AuditService/ListAuditEntries
     FleetService/CreateRegion FleetService/UpdateRegion FleetService/DeleteRegion FleetService/RevokeAgent
     FleetService/CreateAgentToken FleetService/ListAgentTokens FleetService/RevokeAgentToken
+    ProjectService/CreateProject ProjectService/UpdateProject ProjectService/DeleteProject
     SignInService/CreateSignInLink
     TokenService/CreateToken TokenService/ListTokens TokenService/RevokeToken";
 const VIEWER_RPCS: &str = "
@@ -142,6 +143,7 @@ const VIEWER_RPCS: &str = "
     HeartbeatService/ListPings HeartbeatService/GetPingBody
     IncidentService/ListIncidents IncidentService/GetIncident IncidentService/Explain
     MonitorService/ListMonitors MonitorService/GetMonitor MonitorService/GetState
+    ProjectService/ListProjects ProjectService/GetProject
     ResultService/ListResults ResultService/GetUptime ResultService/GetResponseTimes
     RouteService/ListRoutes RouteService/GetRoute RouteService/Explain SilenceService/ListSilences
     StatusPageService/ListStatusPages StatusPageService/GetStatusPage";

@@ -24,7 +24,7 @@ impl Collection {
 
 /// In the order of the reference page. The last one has all remaining paths.
 #[rustfmt::skip]
-pub(super) static COLLECTIONS: [Collection; 13] = [
+pub(super) static COLLECTIONS: [Collection; 14] = [
     Collection { name: "monitors", title: "Monitors", other_segments: &["checks", "uptime", "metrics"], example: Some("shop"),
         description: "A monitor checks a target at regular intervals from one or more regions." },
     Collection { name: "heartbeats", title: "Heartbeats", other_segments: &["ping-key"], example: Some("nightly-backup"),
@@ -39,6 +39,8 @@ pub(super) static COLLECTIONS: [Collection; 13] = [
         description: "A silence or a maintenance window holds notifications. Incidents still open and close as usual." },
     Collection { name: "status-pages", title: "Status pages", other_segments: &[], example: Some("public"),
         description: "A status page shows the status of selected monitors to the public." },
+    Collection { name: "projects", title: "Projects", other_segments: &[], example: Some("acme"),
+        description: "A project is an isolated set of resources with its own tokens, members and limits." },
     Collection { name: "regions", title: "Regions", other_segments: &[], example: Some("sa-east"),
         description: "A region is a group of agents that has one vote on a monitor's status." },
     Collection { name: "agents", title: "Agents", other_segments: &["agent-tokens"], example: None,

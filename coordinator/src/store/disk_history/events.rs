@@ -62,7 +62,11 @@ pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> 
         if puts.is_empty() {
             return Ok(());
         }
-        puts.extend(newest.into_iter().map(|(key, event)| (Table::Meta, key, Some(event))));
+        puts.extend(
+            newest
+                .into_iter()
+                .map(|(key, event)| (Table::Meta, key, Some(event))),
+        );
         tables.write(puts, true)?;
     }
 }

@@ -132,7 +132,11 @@ pub(super) fn project(project: ProjectId) -> Vec<u8> {
 
 /// The start of a project's range.
 pub(super) fn project_start(id: ProjectId) -> Vec<u8> {
-    if id.is_default() { vec![1] } else { project(id) }
+    if id.is_default() {
+        vec![1]
+    } else {
+        project(id)
+    }
 }
 
 pub(super) fn audit(owner: ProjectId, at: Time, place: PendingId) -> Vec<u8> {

@@ -260,7 +260,8 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn incidents_in(
-        &self, project: ProjectId,
+        &self,
+        project: ProjectId,
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
@@ -270,7 +271,8 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn audit_in(
-        &self, project: ProjectId,
+        &self,
+        project: ProjectId,
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
@@ -304,7 +306,8 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
-        self.run(move |tables| events::dropped(tables, project)).await
+        self.run(move |tables| events::dropped(tables, project))
+            .await
     }
 
     async fn append_pings(
@@ -451,7 +454,11 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
             let mut puts = vec![(Table::Incidents, key, Some(record::encode(&**i)))];
             if let Subject::Monitor(facts) = &i.subject {
                 let of_monitor = key::incident_of(facts.id, i.decided_at, i.id);
-                puts.push((Table::IncidentsOf, of_monitor, Some(key::project(i.project()))));
+                puts.push((
+                    Table::IncidentsOf,
+                    of_monitor,
+                    Some(key::project(i.project())),
+                ));
             }
             puts.extend(marks::of_incident(i));
             puts

@@ -153,7 +153,10 @@ pub(super) fn incidents(
     limit: usize,
 ) -> Result<Vec<Incident>, Cause> {
     let Some(monitor) = monitor else {
-        let range = (&*key::project_start(project), &*key::incidents(project, before));
+        let range = (
+            &*key::project_start(project),
+            &*key::incidents(project, before),
+        );
         return newest_first(tables, Table::Incidents, range, limit);
     };
     let first = key::incidents_of(monitor, Time::from_millis(i64::MIN));
@@ -182,7 +185,10 @@ pub(super) fn audit(
     (at, place): (Time, PendingId),
     limit: usize,
 ) -> Result<Vec<AuditEntry>, Cause> {
-    let range = (&*key::project_start(project), &*key::audit(project, at, place));
+    let range = (
+        &*key::project_start(project),
+        &*key::audit(project, at, place),
+    );
     newest_first(tables, Table::Audit, range, limit)
 }
 

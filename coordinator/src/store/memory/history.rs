@@ -117,7 +117,8 @@ impl HistoryStore for MemoryHistory {
     }
 
     async fn incidents_in(
-        &self, project: ProjectId,
+        &self,
+        project: ProjectId,
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
@@ -135,13 +136,18 @@ impl HistoryStore for MemoryHistory {
     }
 
     async fn audit_in(
-        &self, project: ProjectId,
+        &self,
+        project: ProjectId,
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
         self.health.check()?;
         let inner = self.inner();
-        let earlier = inner.audit.range(..before).rev().filter(|(_, e)| e.project == project);
+        let earlier = inner
+            .audit
+            .range(..before)
+            .rev()
+            .filter(|(_, e)| e.project == project);
         Ok(earlier.take(limit).map(|(_, e)| e.clone()).collect())
     }
 

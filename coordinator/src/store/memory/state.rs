@@ -209,6 +209,7 @@ impl Inner {
             Change::PutApiToken(token) => drop(state.api_tokens.insert(token.id, token)),
             Change::RemoveApiToken(id) => drop(state.api_tokens.remove(&id)),
             Change::PutGeneration(cause, n) => drop(state.generations.insert(cause, n)),
+            Change::RemoveGeneration(cause) => drop(state.generations.remove(&cause)),
             Change::SetRevision(revision) => state.revision = revision,
             Change::SetApplied(applied) => state.applied = applied,
             Change::SetPinged(seq) => state.pinged = seq,

@@ -154,8 +154,8 @@ impl Writes {
 
     fn add(&mut self, place: u32, change: Change, seal: &dyn Seal) {
         use Table::{
-            Agent, AgentToken, ApiToken, Channel, Durable, Generation, Heartbeat, HeartbeatDurable,
-            Monitor, Region, Route, Row, Silence, StatusPage,
+            Agent, AgentToken, ApiToken, Channel, Durable, Heartbeat, HeartbeatDurable, Monitor,
+            Region, Route, Row, Silence, StatusPage,
         };
         match change {
             Change::PutMonitor(m) => {
@@ -206,11 +206,11 @@ impl Writes {
             Change::PutApiToken(t) => self.put(fleet(ApiToken, t.id.as_bytes()), &t),
             Change::RemoveApiToken(id) => self.remove(fleet(ApiToken, id.as_bytes())),
             Change::PutGeneration(cause, generation) => {
-                // A cause may be long; its digest is not.
-                let key = fleet(Generation, &identity::h(cause.as_bytes()).to_be_bytes());
+                let key = generation_key(&cause);
                 let value = frame(&pb::Generation { cause, generation });
                 self.writes.push((key, Some(value)));
             }
+            Change::RemoveGeneration(cause) => self.remove(generation_key(&cause)),
             Change::SetRevision(revision) => self.mark(REVISION, number(revision)),
             Change::SetApplied(applied) => self.mark(APPLIED, number(applied.0)),
             Change::SetPinged(seq) => self.mark(PINGED, number(seq)),
@@ -235,6 +235,14 @@ fn epoch_value(epoch: Epoch) -> Vec<u8> {
     frame(&pb::Epoch {
         epoch: raw(epoch.as_bytes()),
     })
+}
+
+/// A cause can be long, so the key contains its digest.
+fn generation_key(cause: &str) -> Vec<u8> {
+    fleet(
+        Table::Generation,
+        &identity::h(cause.as_bytes()).to_be_bytes(),
+    )
 }
 
 fn incident_key(id: IncidentId) -> Vec<u8> {

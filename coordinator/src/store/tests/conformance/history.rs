@@ -11,8 +11,8 @@ use super::super::bed::Bed;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::store::{
-    AuditEntry, Change, DeliveryPlace, EventRecord, HistoryNo, HistoryRecord, PendingId, RegionResult,
-    ResultQuery, SEAL_AGE, StoreError,
+    AuditEntry, Change, DeliveryPlace, EventRecord, HistoryNo, HistoryRecord, PendingId,
+    RegionResult, ResultQuery, SEAL_AGE, StoreError,
 };
 
 const DAY: Duration = Duration::from_hours(24);
@@ -399,7 +399,10 @@ async fn each_project_reads_only_its_own_records(bed: &mut Bed) {
         let of_monitor = |n| history.incidents_in(own, Some(samples::monitor_id(n)), end, 9);
         assert_eq!(of_monitor(n).await.unwrap(), [incident(n)]);
         assert!(of_monitor(n + 1).await.unwrap().is_empty());
-        assert_eq!(history.events_dropped_in(own).await.unwrap(), event(n).cursor);
+        assert_eq!(
+            history.events_dropped_in(own).await.unwrap(),
+            event(n).cursor
+        );
     }
 }
 

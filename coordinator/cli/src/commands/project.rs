@@ -1,0 +1,332 @@
+//! `vigilmon project …`
+
+use std::time::Duration;
+
+use clap::{ArgGroup, Args, Subcommand};
+use serde_json::{Value, json};
+use vigilmon_common::duration;
+use vigilmon_common::project::Plan;
+use vigilmon_proto::v1;
+
+use super::done;
+use crate::client::Client;
+use crate::failure::{Failure, exit};
+use crate::output::{self, Format};
+use crate::{format, pages};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ProjectCommand {
+    /// Create a project (operators only)
+    #[command(after_help = "Examples:\n  \
+        vigilmon project add payments --trusted\n  \
+        vigilmon project add acme --plan free --max-monitors 10\n  \
+        vigilmon --project acme token add --role admin")]
+    Add(AddArgs),
+    /// Change the plan, limits or trust of a project (operators only)
+    ///
+    /// Lowering a limit deletes nothing and changes no interval.
+    #[command(after_help = "Examples:\n  \
+        vigilmon project set acme --plan paid\n  \
+        vigilmon project set acme --max-monitors ''")]
+    Set(SetArgs),
+    /// List the projects that you can access
+    List,
+    /// Show the limits and usage of a project
+    Show(Named),
+    /// Remove a project (operators only)
+    Remove(RemoveArgs),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct AddArgs {
+    /// Project name, such as acme: lowercase letters, digits and hyphens
+    name: String,
+    #[command(flatten)]
+    settings: Settings,
+}
+
+#[derive(Args, Debug)]
+#[command(group(
+    ArgGroup::new("change")
+        .args(["plan", "max_monitors", "min_every", "max_mails", "trusted", "untrusted"])
+        .multiple(true)
+        .required(true)
+))]
+pub(crate) struct SetArgs {
+    /// Project name
+    name: String,
+    #[command(flatten)]
+    settings: Settings,
+}
+
+#[derive(Args, Debug)]
+struct Settings {
+    /// Plan that determines the limits [default for new projects: unlimited]
+    #[arg(long, value_name = "free|paid|unlimited")]
+    plan: Option<Plan>,
+    /// Maximum number of monitors and heartbeats. Use '' for the plan's limit
+    #[arg(long, value_name = "N", value_parser = Limit::count, allow_negative_numbers = true)]
+    max_monitors: Option<Limit>,
+    /// Minimum check interval, such as 30s. Use '' for the plan's limit
+    #[arg(long, value_name = "DURATION", value_parser = Limit::seconds)]
+    min_every: Option<Limit>,
+    /// Maximum number of emails per day. Use '' for the plan's limit
+    #[arg(long, value_name = "N", value_parser = Limit::count, allow_negative_numbers = true)]
+    max_mails: Option<Limit>,
+    /// Let the project reach the same addresses and email recipients as `default`
+    #[arg(long, conflicts_with = "untrusted")]
+    trusted: bool,
+    /// Restrict the project to public addresses and its members' email addresses [default for new
+    /// projects]
+    #[arg(long)]
+    untrusted: bool,
+}
+
+/// The value of a limit flag. `None` selects the plan's limit.
+#[derive(Clone, Copy, Debug)]
+struct Limit(Option<u32>);
+
+#[derive(Args, Debug)]
+pub(crate) struct Named {
+    /// Project name
+    name: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RemoveArgs {
+    /// Project name
+    name: String,
+    /// Also remove its monitors, channels, tokens, members and all other resources
+    #[arg(long)]
+    force: bool,
+}
+
+pub(crate) async fn run(
+    command: &ProjectCommand,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    let mut projects = client.projects();
+    match command {
+        ProjectCommand::Add(AddArgs { name, settings }) => {
+            let created = projects.create_project(settings.create(name)).await;
+            let project = created.map_err(with_flag_names)?.into_inner();
+            let text = format!("added {}", summary(&project));
+            let code = done(format, &text, &to_json(&project));
+            if format == Format::Table {
+                output::note(&format!(
+                    "hint: to create its first token, run `vigilmon --project {} token add --role admin`",
+                    project.name
+                ));
+            }
+            Ok(code)
+        }
+        ProjectCommand::Set(SetArgs { name, settings }) => {
+            let updated = projects.update_project(settings.update(name)).await;
+            let project = updated.map_err(with_flag_names)?.into_inner();
+            let text = format!("updated {}", summary(&project));
+            Ok(done(format, &text, &to_json(&project)))
+        }
+        ProjectCommand::List => list(client, format).await,
+        ProjectCommand::Show(Named { name }) => {
+            let request = v1::GetProjectRequest {
+                r#ref: name.clone(),
+            };
+            let project = projects.get_project(request).await?.into_inner();
+            match format {
+                Format::Json | Format::Yaml => output::data(format, &to_json(&project)),
+                Format::Table => show(&project),
+            }
+            Ok(exit::DONE)
+        }
+        ProjectCommand::Remove(RemoveArgs { name, force }) => {
+            let request = v1::DeleteProjectRequest {
+                r#ref: name.clone(),
+                force: *force,
+            };
+            projects.delete_project(request).await?;
+            let value = json!({ "name": name, "removed": true });
+            Ok(done(format, &format!("removed {name}"), &value))
+        }
+    }
+}
+
+impl Settings {
+    fn create(&self, name: &str) -> v1::CreateProjectRequest {
+        let plan = match self.plan {
+            None => v1::ProjectPlan::Unspecified,
+            Some(Plan::Free) => v1::ProjectPlan::Free,
+            Some(Plan::Paid) => v1::ProjectPlan::Paid,
+            Some(Plan::Unlimited) => v1::ProjectPlan::Unlimited,
+        };
+        v1::CreateProjectRequest {
+            name: name.to_owned(),
+            plan: plan.into(),
+            trusted: self.trusted,
+            max_monitors: self.max_monitors.and_then(|limit| limit.0),
+            min_every_seconds: self.min_every.and_then(|limit| limit.0),
+            max_mails: self.max_mails.and_then(|limit| limit.0),
+        }
+    }
+
+    fn update(&self, name: &str) -> v1::UpdateProjectRequest {
+        let fields = [
+            ("plan", self.plan.is_some()),
+            ("trusted", self.trusted || self.untrusted),
+            ("max_monitors", self.max_monitors.is_some()),
+            ("min_every_seconds", self.min_every.is_some()),
+            ("max_mails", self.max_mails.is_some()),
+        ];
+        let given = fields.into_iter().filter(|(_, is_given)| *is_given);
+        let paths = given.map(|(path, _)| path.to_owned()).collect();
+        let values = self.create(name);
+        v1::UpdateProjectRequest {
+            name: values.name,
+            plan: values.plan,
+            trusted: values.trusted,
+            max_monitors: values.max_monitors,
+            min_every_seconds: values.min_every_seconds,
+            max_mails: values.max_mails,
+            update_mask: Some(prost_types::FieldMask { paths }),
+        }
+    }
+}
+
+impl Limit {
+    fn count(text: &str) -> Result<Self, String> {
+        match text.trim() {
+            "" => Ok(Self(None)),
+            number => number.parse().map(|count| Self(Some(count))).map_err(|_| {
+                let max = u32::MAX;
+                format!("use a whole number from 0 to {max}, or '' for the plan's limit")
+            }),
+        }
+    }
+
+    fn seconds(text: &str) -> Result<Self, String> {
+        if text.trim().is_empty() {
+            return Ok(Self(None));
+        }
+        let interval = duration::parse(text).map_err(|error| error.to_string())?;
+        if interval.subsec_nanos() > 0 {
+            return Err("use a whole number of seconds, such as 30s".to_owned());
+        }
+        // The server rejects the largest value as out of range.
+        let seconds = u32::try_from(interval.as_secs()).unwrap_or(u32::MAX);
+        Ok(Self(Some(seconds)))
+    }
+}
+
+/// Replaces the name of the request field that differs from its flag.
+fn with_flag_names(status: tonic::Status) -> Failure {
+    let mut failure = Failure::from(status);
+    for message in &mut failure.messages {
+        if let Some(rest) = message.strip_prefix("--min-every-seconds:") {
+            *message = format!("--min-every:{rest}");
+        }
+    }
+    failure
+}
+
+async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
+    let projects = pages::all(async |page_token| {
+        let request = v1::ListProjectsRequest {
+            page_size: pages::size(usize::MAX),
+            page_token,
+        };
+        let page = client.projects().list_projects(request).await?.into_inner();
+        Ok((page.projects, page.next_page_token))
+    })
+    .await?;
+    match format {
+        Format::Json | Format::Yaml => {
+            output::data(format, &projects.iter().map(to_json).collect::<Value>());
+        }
+        Format::Table => output::table(
+            ["NAME…", "PLAN", "TRUST", "MONITORS", "MIN INTERVAL"],
+            projects.iter().map(row).collect(),
+        ),
+    }
+    Ok(exit::DONE)
+}
+
+fn show(project: &v1::Project) {
+    let mut lines = vec![
+        summary(project),
+        format!("  minimum interval: {}", min_every(project)),
+    ];
+    if !project.overrides.is_empty() {
+        let flag =
+            |field: &String| format!("--{}", field.replace("_seconds", "").replace('_', "-"));
+        let flags: Vec<String> = project.overrides.iter().map(flag).collect();
+        lines.push(format!("  plan overridden by: {}", flags.join(", ")));
+    }
+    lines.push(String::new());
+    output::lines(&lines);
+    let row = |usage: &v1::ResourceUsage| {
+        let limit = usage.limit.map(|limit| limit.to_string());
+        [
+            usage.resource.replace('_', " "),
+            usage.used.to_string(),
+            limit.unwrap_or_else(|| "-".to_owned()),
+        ]
+    };
+    output::table(
+        ["RESOURCE", "USED", "LIMIT"],
+        project.usage.iter().map(row).collect(),
+    );
+}
+
+fn summary(project: &v1::Project) -> String {
+    format!(
+        "{} ({} plan, {})",
+        project.name,
+        plan(project),
+        trust(project)
+    )
+}
+
+fn plan(project: &v1::Project) -> String {
+    format::word(project.plan().as_str_name(), "PROJECT_PLAN_")
+}
+
+fn trust(project: &v1::Project) -> &'static str {
+    if project.trusted {
+        "trusted"
+    } else {
+        "untrusted"
+    }
+}
+
+fn min_every(project: &v1::Project) -> String {
+    match project.min_every_seconds {
+        Some(seconds) => duration::format(Duration::from_secs(seconds.into())),
+        None => "-".to_owned(),
+    }
+}
+
+fn row(project: &v1::Project) -> [String; 5] {
+    let monitors = match project.max_monitors {
+        Some(limit) => format!("{} of {limit}", project.monitors),
+        None => project.monitors.to_string(),
+    };
+    [
+        project.name.clone(),
+        plan(project),
+        trust(project).to_owned(),
+        monitors,
+        min_every(project),
+    ]
+}
+
+fn to_json(project: &v1::Project) -> Value {
+    json!({
+        "name": project.name,
+        "plan": plan(project),
+        "trusted": project.trusted,
+        "monitors": project.monitors,
+        "max_monitors": project.max_monitors,
+        "min_every_seconds": project.min_every_seconds,
+        "max_mails": project.max_mails,
+    })
+}
