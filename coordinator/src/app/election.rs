@@ -254,14 +254,9 @@ impl Election {
 
     async fn follow(&mut self, leader: Identity, cluster: &Cluster) {
         let (term, format) = (cluster.lease.term, cluster.lease.format);
-        if self
-            .following
-            .as_ref()
-            .is_some_and(|former| former.term == term)
-        {
+        if self.following.as_ref().is_some_and(|it| it.term == term) {
             return;
         }
-        self.stop_following().await;
         if format > self.me.format {
             tracing::warn!(
                 format,
@@ -270,12 +265,25 @@ impl Election {
                  upgrade it"
             );
         }
+        let since = self.process.clock.monotonic();
+        // The link may already carry requests to the restarted leader, and must not abort them.
+        if let Some(same) = self
+            .following
+            .as_mut()
+            .filter(|it| it.link.leader == leader)
+        {
+            (same.term, same.since) = (term, since);
+            same.link.cut_stale().await;
+            tracing::info!(leader = leader.address, "the leader has started a new term");
+            return;
+        }
+        self.stop_following().await;
         let link = Arc::new(Link::new(self.peers.clone(), leader));
         let mut watch = JoinSet::new();
         watch.spawn(watch_leader(Arc::clone(&self.process), Arc::clone(&link)));
         self.following = Some(Following {
             term,
-            since: self.process.clock.monotonic(),
+            since,
             link,
             watch,
         });

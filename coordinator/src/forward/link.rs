@@ -12,6 +12,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use http::HeaderMap;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::client::conn::http2::{Builder, SendRequest};
@@ -189,6 +190,18 @@ impl Link {
     /// Ends all that is under way: a dead machine does not.
     pub(crate) fn cut(&self) {
         self.cut.cancel();
+    }
+
+    /// Ends only the connections whose other end no longer responds as the leader.
+    pub(crate) async fn cut_stale(&self) {
+        let mut connections = self.http.lock().clone();
+        connections.extend(self.grpc.lock().iter().cloned());
+        let checks = connections.iter().map(async |connection| {
+            if in_time(self.probe(connection)).await.is_err() {
+                connection.cut.cancel();
+            }
+        });
+        join_all(checks).await;
     }
 
     /// Passes while the other end answers and leads.

@@ -7,6 +7,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
+use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Behaviour;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
@@ -167,6 +168,30 @@ fn a_ping_whose_answer_was_lost_goes_to_the_next_leader() {
         cli.json(&["heartbeat", "show", "job"])["pings"],
         2,
         "rather twice than never"
+    );
+}
+
+#[test]
+fn a_stream_to_a_restarted_leader_survives_when_the_standby_sees_the_new_term() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 2);
+    let url = cluster.nodes[1].url(&super::add_job(&cluster.nodes[1].cli(), "job", "1h"));
+    let rest = Rest::admin(&cluster.nodes[1]);
+
+    cluster.nodes[0].process().kill();
+    cluster.start_again(0);
+    cluster.leader_among(&[0, 1]);
+    // Opened before the standby's next poll of the lease, unless the machine is very slow.
+    let mut events = rest.events("/events", &[]);
+    wait::until_true("the standby sees the new term", SOON, || {
+        let log = cluster.nodes[1].process().log();
+        log.contains("the leader has started a new term") || cluster.leads(1) == Some(true)
+    });
+
+    assert_eq!(super::curl(&[&format!("{url}/fail")]), "OK");
+    assert_eq!(
+        events.find(|it| !it.event.is_empty()).unwrap().event,
+        "incident.opened"
     );
 }
 
