@@ -24,6 +24,7 @@ pub mod join_token;
 pub mod monitor;
 pub mod name;
 pub mod notify;
+pub mod oidc;
 pub mod outcome;
 pub mod plural;
 pub mod problem;
