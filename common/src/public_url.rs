@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use url::Url;
 
+use crate::id::ProjectId;
 use crate::problem::Problems;
 
 /// Longest path of a public URL: cookies and forms carry it beside the paths of pages.
@@ -38,7 +39,7 @@ const SERVED: [&str; 13] = [
 
 /// What other paths begin with: ping URLs as Cronitor has them, and pages that are newer than the first
 /// release. Each goes on behind that, with what no path in [`SERVED`] begins with, so that a base may be called so too.
-const SERVED_BELOW: [&str; 6] = ["ack", "alerts", "new", "p", "publish", "status"];
+const SERVED_BELOW: [&str; 9] = ["account", "ack", "alerts", "new", "p", "projects", "publish", "settings", "status"];
 
 /// Reads a public URL; `None` after saying what is wrong with it at `field`. A path that can be one
 /// ends with a slash.
@@ -84,6 +85,16 @@ pub fn doubts(url: &Url) -> Problems {
         doubts.add(FIELD, error.to_string(), remedy);
     }
     doubts
+}
+
+/// The public URL that a project's dashboard URL starts with. Ping URLs, status pages and
+/// acknowledgement links are directly below it.
+#[must_use]
+pub fn without_project(dashboard_url: &str, project: ProjectId) -> &str {
+    match dashboard_url.rsplit_once("/projects/") {
+        Some((public_url, _)) if !project.is_default() => public_url,
+        _ => dashboard_url,
+    }
 }
 
 /// Why a path cannot be that of a public URL.
@@ -276,6 +287,8 @@ mod tests {
         for (asked, meant) in [
             ("/status/", "/"),
             ("/status/heartbeats/new", "/heartbeats/new"),
+            ("/status/projects/acme/agents", "/projects/acme/agents"),
+            ("/projects/status/agents", "/projects/status/agents"),
             ("/status/ping/secret/0", "/ping/secret/0"),
             ("/status/p/pk_1/nightly", "/p/pk_1/nightly"),
             ("/status//assets/pages.css", "/assets/pages.css"),
@@ -308,6 +321,18 @@ mod tests {
             ("/alerts/agents", "/agents"),
         ] {
             assert_eq!(base.inside(asked), meant, "{asked}");
+        }
+    }
+
+    #[test]
+    fn only_the_path_of_the_project_is_removed_from_a_dashboard_url() {
+        let other = ProjectId::from_bytes([1; 16]);
+        for public_url in ["https://h", "https://projects", "https://h/projects/mon"] {
+            assert_eq!(without_project(public_url, ProjectId::DEFAULT), public_url);
+            for name in ["acme", "projects"] {
+                let dashboard_url = format!("{public_url}/projects/{name}");
+                assert_eq!(without_project(&dashboard_url, other), public_url);
+            }
         }
     }
 

@@ -87,7 +87,7 @@ let mark = document.body.dataset.mark;
 
 function listen() {
   if (stream || document.hidden) return;
-  stream = new EventSource(new URL(`../live?since=${encodeURIComponent(mark)}`, import.meta.url));
+  stream = new EventSource(`${document.body.dataset.stream}?since=${encodeURIComponent(mark)}`);
   stream.addEventListener("changed", (event) => {
     mark = event.data;
     refresh();

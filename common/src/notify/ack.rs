@@ -8,22 +8,30 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
 use super::body::Body;
-use crate::id::{ChannelId, IncidentId};
+use crate::id::{ChannelId, IncidentId, ProjectId};
+use crate::public_url::without_project;
 
 /// Keeps these signatures apart from all else that the key signs.
 const PURPOSE: &[u8] = b"acknowledge\0";
 /// How much of the HMAC a link carries, in bytes.
 const SIGNATURE_LEN: usize = 16;
 
-/// The link for an event to a channel; `None` unless its incident is open and nobody has taken it.
+/// [`link_in`] for the `default` project.
 pub fn link(body: &Body, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) -> Option<String> {
+    link_in(ProjectId::DEFAULT, body, channel, sign)
+}
+
+/// The link for an event to a channel of a project. `None` unless the incident is open and
+/// unacknowledged.
+pub fn link_in(project: ProjectId, body: &Body, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) -> Option<String> {
     let incident = body
         .data
         .incident
         .as_ref()
         .filter(|it| it.status == "open")?;
     let token = token(incident.id.parse().ok()?, channel, sign);
-    Some(format!("{}/ack/{token}", body.data.public_url()?))
+    let public_url = without_project(body.data.public_url()?, project);
+    Some(format!("{public_url}/ack/{token}"))
 }
 
 /// What the last part of a link names; `None` unless this key made it.

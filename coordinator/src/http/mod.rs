@@ -158,7 +158,8 @@ pub(crate) fn router_with_gateway(
         None => guarded,
     };
     let guarded = match BasePath::of(&site.public_url) {
-        base if base == BasePath::default() => guarded,
+        // The account pages have routes that equal such a path.
+        base if base == BasePath::default() || base.link("/").starts_with("/account/") => guarded,
         base => guarded.route(&base.to_string(), get(add_slash)),
     };
     let guarded = guarded.layer(middleware::from_fn_with_state(site.hosts, check_host));
@@ -254,12 +255,14 @@ mod tests {
             include_str!("mod.rs"),
             include_str!("demo.rs"),
             include_str!("pages/mod.rs"),
+            include_str!("pages/project_path.rs"),
             include_str!("status/mod.rs"),
         ];
         let calls = sources
             .iter()
             .flat_map(|text| text.split(".route(").skip(1));
         let paths = calls.filter_map(|call| call.trim_start().strip_prefix('"')?.split('"').next());
+        let paths = paths.chain(pages::routes::PROJECT_PAGES.iter().map(|page| page.path));
         let paths: Vec<&str> = paths.filter(|path| path.starts_with('/')).collect();
         assert!(paths.len() > 20, "{paths:?}");
         for path in paths {

@@ -3,14 +3,17 @@
 //! A form of another site is refused by what browsers say of a request's origin, beside the
 //! cookie's own `SameSite`.
 
+use axum::Extension;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode};
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use url::Url;
+use vigilmon_common::project::ProjectName;
 
+use super::project_path::{self, LeavesProject};
 use super::{PART_HEADER, Pages, failed, refused, see_other};
 use crate::api::{Editor, Viewer};
 use crate::http::host_of;
@@ -61,24 +64,64 @@ pub(super) fn user(pages: &Pages, headers: &HeaderMap) -> Option<Viewer> {
     cookies(headers, &pages.public_url).find_map(|secret| pages.gateway.session(secret))
 }
 
+/// The signed-in user, in the project that the path selects.
 impl FromRequestParts<Pages> for Viewer {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
-        user(pages, &parts.headers).ok_or_else(|| {
-            let by_script = parts.headers.contains_key(PART_HEADER) || parts.uri.path() == "/live";
-            if by_script {
-                return failed(StatusCode::UNAUTHORIZED, "not signed in; reload the page to sign in");
+        let rejection = match user(pages, &parts.headers) {
+            Some(user) => {
+                let home = user.project_settings();
+                match select(user, project_path::selected(&parts.extensions)) {
+                    Some(viewer) => return Ok(viewer),
+                    None => no_access(parts, &format!("{}/", home.dashboard_path())),
+                }
             }
-            if parts.method != Method::GET {
-                let text = "Your session has ended. To keep your input, sign in from another tab, then \
-                            reload this page and resubmit the form.";
-                return refused(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
-            }
-            let to = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-            see_other(&sign_in_path(to))
-        })
+            None => signed_out(parts),
+        };
+        Err((Extension(LeavesProject), rejection).into_response())
     }
+}
+
+/// The user's context in a project, if the project exists and the user can access it.
+pub(super) fn select(user: Viewer, project: &str) -> Option<Viewer> {
+    // An empty name would select the user's own project.
+    let name = ProjectName::parse(project).ok()?;
+    user.in_project(name.as_str()).ok()
+}
+
+fn is_from_script(parts: &Parts) -> bool {
+    parts.headers.contains_key(PART_HEADER) || parts.uri.path() == "/live"
+}
+
+fn signed_out(parts: &Parts) -> Response {
+    if is_from_script(parts) {
+        let text = "not signed in; reload the page to sign in";
+        return failed(StatusCode::UNAUTHORIZED, text);
+    }
+    if parts.method != Method::GET {
+        let text = "Your session has ended. To keep your input, sign in from another tab, then \
+                    reload this page and resubmit the form.";
+        return refused(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
+    }
+    let prefix = project_path::removed_prefix(&parts.extensions);
+    let page = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+    see_other(&sign_in_path(&format!("{prefix}{page}")))
+}
+
+/// Redirects `/` to `home` and denies everything else. The response does not reveal whether the
+/// project exists.
+fn no_access(parts: &Parts, home: &str) -> Response {
+    let has_prefix = !project_path::removed_prefix(&parts.extensions).is_empty();
+    if parts.uri.path() == "/" && !has_prefix && !is_from_script(parts) {
+        return see_other(home);
+    }
+    refused(
+        StatusCode::FORBIDDEN,
+        "Permission denied",
+        "This project does not exist, or you do not have access to it.",
+        "Check the URL, or ask an admin of the project for an invitation.",
+    )
 }
 
 impl FromRequestParts<Pages> for Editor {

@@ -4,6 +4,7 @@
 //! and a browser sends back when it connects again: what changed meanwhile is told at once.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{Query, State};
@@ -12,8 +13,9 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, watch};
+use vigilmon_common::project::Project;
 
-use super::guard::user;
+use super::guard::{select, user};
 use super::{Pages, failed};
 use crate::api::Viewer;
 use crate::http::UNBUFFERED;
@@ -43,6 +45,7 @@ pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
 struct Listening {
     pages: Pages,
     headers: HeaderMap,
+    project: Arc<Project>,
     changes: watch::Receiver<u64>,
     /// What the page knows.
     known: String,
@@ -50,6 +53,16 @@ struct Listening {
     told: bool,
     ended: bool,
     _place: OwnedSemaphorePermit,
+}
+
+impl Listening {
+    /// The user's current context. `None` once the session or the access to the project has ended.
+    fn viewer(&self) -> Option<Viewer> {
+        let user = user(&self.pages, &self.headers)?;
+        // A new project may have the name of a removed one.
+        select(user, self.project.name.as_str())
+            .filter(|ctx| ctx.project_settings().id == self.project.id)
+    }
 }
 
 /// The stream of one page.
@@ -66,6 +79,7 @@ pub(super) async fn stream(
     let again = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let listening = Listening {
         known: again.map_or(since.since, str::to_owned),
+        project: ctx.project_settings(),
         changes: ctx.changes(),
         pages,
         headers,
@@ -89,7 +103,7 @@ async fn next(mut page: Listening) -> Option<(Result<Event, Infallible>, Listeni
         }
         loop {
             page.changes.mark_unchanged();
-            let Some(ctx) = user(&page.pages, &page.headers) else {
+            let Some(ctx) = page.viewer() else {
                 page.ended = true;
                 let event = Event::default().event("ended").data("sign in again");
                 return (Ok(event), page);

@@ -5,13 +5,14 @@
 //! asks for its main part anew and changes what differs in place. Nothing is asked of another
 //! site, no script or style stands in a page, and what is secret is in none.
 //!
-//! Paths in the code are those of the routes. The path of the public URL comes before them where they
-//! leave: in templates (`{{ frame.base }}/agents`), and in [`finish`] for redirects.
+//! Paths in the code are those of [`routes`]. Templates prefix them with the path of the public URL and
+//! the project (`{{ frame.base }}/agents`), or with the former alone for pages that belong to no project
+//! (`{{ frame.root }}/sign-in`). For redirects, [`project_path`] and [`finish`] add the prefixes.
 
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
+use axum::extract::{FromRequestParts, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderName,
@@ -24,10 +25,10 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use tokio::sync::Semaphore;
 use url::Url;
+use vigilmon_common::project::Project;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
 
-use self::heartbeat::{actions, form, pings};
 use super::entity_tag;
 use crate::api::access::ack::AckAccess;
 use crate::api::access::session::SessionAccess;
@@ -59,7 +60,9 @@ mod live;
 mod monitor;
 mod overview;
 mod phases;
+mod project_path;
 mod response_times;
+pub(crate) mod routes;
 mod routing;
 mod schedule;
 mod sign_in;
@@ -110,29 +113,8 @@ pub(super) fn router(
         boot: format!("{:x}", random::number()).into(),
     };
     Router::new()
-        .route("/", get(overview::page))
-        .route("/monitors", get(async || see_other("/")))
-        .route("/monitors/{reference}", get(monitor::page))
-        .route("/monitors/{reference}/check", post(check::run))
-        .route(
-            "/monitors/{reference}/{action}",
-            post(monitor::actions::act),
-        )
-        .route("/heartbeats", get(heartbeats::page))
-        .route("/heartbeats/new", get(form::page).post(form::add))
-        .route("/heartbeats/{reference}", get(heartbeat::page))
-        .route(
-            "/heartbeats/{reference}/edit",
-            get(form::edit).post(form::save),
-        )
-        .route("/heartbeats/{reference}/{action}", post(actions::act))
-        .route("/heartbeats/{reference}/pings/{number}", get(pings::body))
-        .route("/incidents", get(incidents::page))
-        .route("/incidents/{id}", get(incident::page))
-        .route("/incidents/{id}/{action}", post(incident::act))
-        .route("/agents", get(agents::page))
-        .merge(forms())
-        .route("/live", get(live::stream))
+        .merge(routes::router())
+        .merge(project_path::router(routes::router().with_state(pages.clone())))
         .route("/sign-in", get(sign_in::page).post(sign_in::by_token))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
         .route("/sign-out", post(sign_in::out))
@@ -145,54 +127,6 @@ pub(super) fn router(
         .route("/ack/{token}", get(ack::page).post(ack::press))
         .layer(middleware::from_fn_with_state(pages.clone(), finish))
         .with_state(pages)
-}
-
-/// Monitors, channels, routes and status pages as forms, which may be longer than others. None of the paths is that
-/// of something with a name.
-fn forms() -> Router<Pages> {
-    use {channels::form as channel, monitor::form as monitor, routing::form as route};
-    use {status_pages::form as status_page, status_pages::one};
-    Router::new()
-        .route("/new/monitor/{sort}", get(monitor::new).post(monitor::add))
-        .route(
-            "/monitors/{reference}/edit",
-            get(monitor::edit).post(monitor::save),
-        )
-        .route("/monitors/{reference}/duplicate", get(monitor::duplicate))
-        .route("/alerts/channels", get(channels::page))
-        .route("/alerts/channels/{reference}", get(channels::one::page))
-        .route(
-            "/alerts/channels/{reference}/edit",
-            get(channel::edit).post(channel::save),
-        )
-        .route(
-            "/alerts/channels/{reference}/{action}",
-            post(channels::one::act),
-        )
-        .route("/new/channel/{kind}", get(channel::new).post(channel::add))
-        .route("/alerts/routing", get(routing::page))
-        .route(
-            "/alerts/routing/{reference}/edit",
-            get(route::edit).post(route::save),
-        )
-        .route("/alerts/routing/{reference}/remove", post(routing::remove))
-        .route("/new/route", get(route::new).post(route::add))
-        .route("/publish/pages", get(status_pages::page))
-        .route("/publish/pages/{reference}", get(one::page).post(one::post))
-        .route(
-            "/publish/pages/{reference}/edit",
-            get(status_page::edit).post(status_page::save),
-        )
-        .route("/publish/pages/{reference}/remove", post(one::remove))
-        .route(
-            "/publish/pages/{reference}/posts/{number}/remove",
-            post(one::take_back),
-        )
-        .route(
-            "/new/status-page",
-            get(status_page::new).post(status_page::add),
-        )
-        .layer(DefaultBodyLimit::max(form_page::FORM_MAX))
 }
 
 /// Gives all answers what they have in common, and makes of the paths in them what browsers ask for.
@@ -234,8 +168,11 @@ async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Res
 
 /// What all pages show around their main part.
 struct Frame {
-    /// Stands before all paths.
-    base: BasePath,
+    /// The prefix of pages that belong to no project: the path of the public URL.
+    root: BasePath,
+    /// The prefix of the project's pages.
+    base: String,
+    project: Arc<Project>,
     title: String,
     /// The place in the navigation.
     here: &'static str,
@@ -253,8 +190,11 @@ struct Frame {
 impl Frame {
     /// To be made before anything else is read: what changes afterwards is told to the page.
     fn new(pages: &Pages, ctx: &Viewer, here: &'static str, title: &str) -> Self {
+        let project = ctx.project_settings();
         Self {
-            base: pages.base.clone(),
+            root: pages.base.clone(),
+            base: pages.base.link(&project.dashboard_path()),
+            project,
             title: title.to_owned(),
             here,
             who: ctx.name(),
@@ -263,6 +203,14 @@ impl Frame {
             open: ctx.incidents(true).len(),
             heartbeats: heartbeats::counts(&ctx.heartbeat_statuses().read()),
             mark: live::mark(pages, ctx),
+        }
+    }
+
+    /// The start of a CLI command that acts on this project.
+    fn cli(&self) -> String {
+        match self.project.id.is_default() {
+            true => "vigilmon".to_owned(),
+            false => format!("vigilmon --project {}", self.project.name),
         }
     }
 
@@ -327,6 +275,7 @@ impl Wanted {
 #[template(path = "pages/refused.html")]
 struct RefusedPage<'a> {
     base: &'a BasePath,
+    project_path: &'a str,
     title: &'a str,
     text: &'a str,
     hint: &'a str,
@@ -338,12 +287,15 @@ struct Refusal {
     title: String,
     text: String,
     hint: String,
+    /// The prefix of the overview that the page links to.
+    project_path: String,
 }
 
 impl Refusal {
     fn page(&self, status: StatusCode, base: &BasePath) -> Response {
         let page = RefusedPage {
             base,
+            project_path: &self.project_path,
             title: &self.title,
             text: &self.text,
             hint: &self.hint,
@@ -361,6 +313,7 @@ fn refused(status: StatusCode, title: &str, text: &str, hint: &str) -> Response 
         title: title.to_owned(),
         text: text.to_owned(),
         hint: hint.to_owned(),
+        project_path: String::new(),
     };
     (status, Extension(refusal)).into_response()
 }
@@ -443,7 +396,7 @@ mod tests {
         let starts = ["=\"/", "='/", "(/", "\"/", "'/", "`/"];
         // What a template puts together stands behind the base.
         let written = ["href=\"{{", "src=\"{{", "action=\"{{"];
-        let bases = ["{{ base }}", "{{ frame.base }}"];
+        let bases = ["{{ base }}", "{{ frame.base }}", "{{ frame.root }}"];
         // Or is a whole URL, which is called so.
         let is_url = |rest: &str| {
             let name = rest.split_once(" }}").map(|(name, _)| name);

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use askama::Template;
 use axum::extract::{Query, State};
+use axum::response::Response;
 use vigilmon_common::decide::{Status, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
@@ -14,7 +15,7 @@ use super::format::{When, said, vote};
 use super::heartbeats::{self, Summary};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::silences::Silences;
-use super::{Frame, PageResult, Pages, Wanted, uptime};
+use super::{Frame, PageResult, Pages, Wanted, see_other, uptime};
 use crate::api::{Resources, UptimeLately, Viewer};
 
 /// A monitor with more regions shows its votes without their names.
@@ -146,6 +147,11 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
         () if *up > 0 => ("up", format!("{} up", of(*up))),
         () => ("paused", format!("{} paused", of(total))),
     }
+}
+
+/// The overview is the list of monitors.
+pub(super) async fn redirect(_: Viewer) -> Response {
+    see_other("/")
 }
 
 fn rows(

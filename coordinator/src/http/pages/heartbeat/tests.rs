@@ -8,6 +8,7 @@ use vigilmon_common::heartbeat::{
 };
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::project::Project;
 use vigilmon_common::public_url::BasePath;
 
 use super::*;
@@ -92,7 +93,9 @@ fn view(status: HeartbeatStatus) -> View {
 
 pub(super) fn frame(may_act: bool) -> Frame {
     Frame {
-        base: BasePath::default(),
+        root: BasePath::default(),
+        base: String::new(),
+        project: Project::default_project().into(),
         title: "Heartbeat".to_owned(),
         here: "heartbeats",
         who: "somebody".to_owned(),

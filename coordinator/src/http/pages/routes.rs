@@ -1,0 +1,105 @@
+//! The pages, forms and streams of a project. Each row is served at its own path for the `default`
+//! project, and under `/projects/NAME` for every project.
+//!
+//! The isolation test enumerates [`PROJECT_PAGES`] and fails for a row that it does not cover.
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::routing::{MethodFilter, MethodRouter, on};
+
+use super::form_page::FORM_MAX;
+use super::{
+    Pages, agents, channels, check, heartbeat, heartbeats, incident, incidents, live, monitor,
+    overview, routing, status_pages,
+};
+
+/// A row of [`PROJECT_PAGES`].
+pub(crate) struct Page {
+    pub(crate) method: Method,
+    pub(crate) path: &'static str,
+    handler: fn(MethodFilter) -> MethodRouter<Pages>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Method {
+    Get,
+    Post,
+    /// A POST whose body may exceed the server's default limit.
+    LargePost,
+}
+
+macro_rules! pages {
+    ($($method:ident $path:literal $handler:path;)*) => {
+        &[$(Page { method: Method::$method, path: $path, handler: |filter| on(filter, $handler) }),*]
+    };
+}
+
+/// New paths must not shadow the page of a named resource, hence `/new/route` and not `/routes/new`.
+pub(crate) const PROJECT_PAGES: &[Page] = pages! {
+    Get       "/" overview::page;
+    Get       "/live" live::stream;
+
+    Get       "/monitors" overview::redirect;
+    Get       "/new/monitor/{sort}" monitor::form::new;
+    LargePost "/new/monitor/{sort}" monitor::form::add;
+    Get       "/monitors/{reference}" monitor::page;
+    Get       "/monitors/{reference}/edit" monitor::form::edit;
+    LargePost "/monitors/{reference}/edit" monitor::form::save;
+    Get       "/monitors/{reference}/duplicate" monitor::form::duplicate;
+    Post      "/monitors/{reference}/check" check::run;
+    Post      "/monitors/{reference}/{action}" monitor::actions::act;
+
+    Get       "/heartbeats" heartbeats::page;
+    Get       "/heartbeats/new" heartbeat::form::page;
+    Post      "/heartbeats/new" heartbeat::form::add;
+    Get       "/heartbeats/{reference}" heartbeat::page;
+    Get       "/heartbeats/{reference}/edit" heartbeat::form::edit;
+    Post      "/heartbeats/{reference}/edit" heartbeat::form::save;
+    Post      "/heartbeats/{reference}/{action}" heartbeat::actions::act;
+    Get       "/heartbeats/{reference}/pings/{number}" heartbeat::pings::body;
+
+    Get       "/incidents" incidents::page;
+    Get       "/incidents/{id}" incident::page;
+    Post      "/incidents/{id}/{action}" incident::act;
+
+    Get       "/alerts/channels" channels::page;
+    Get       "/new/channel/{kind}" channels::form::new;
+    LargePost "/new/channel/{kind}" channels::form::add;
+    Get       "/alerts/channels/{reference}" channels::one::page;
+    Get       "/alerts/channels/{reference}/edit" channels::form::edit;
+    LargePost "/alerts/channels/{reference}/edit" channels::form::save;
+    Post      "/alerts/channels/{reference}/{action}" channels::one::act;
+
+    Get       "/alerts/routing" routing::page;
+    Get       "/new/route" routing::form::new;
+    LargePost "/new/route" routing::form::add;
+    Get       "/alerts/routing/{reference}/edit" routing::form::edit;
+    LargePost "/alerts/routing/{reference}/edit" routing::form::save;
+    Post      "/alerts/routing/{reference}/remove" routing::remove;
+
+    Get       "/publish/pages" status_pages::page;
+    Get       "/new/status-page" status_pages::form::new;
+    LargePost "/new/status-page" status_pages::form::add;
+    Get       "/publish/pages/{reference}" status_pages::one::page;
+    LargePost "/publish/pages/{reference}" status_pages::one::post;
+    Get       "/publish/pages/{reference}/edit" status_pages::form::edit;
+    LargePost "/publish/pages/{reference}/edit" status_pages::form::save;
+    Post      "/publish/pages/{reference}/remove" status_pages::one::remove;
+    Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::take_back;
+
+    Get       "/agents" agents::page;
+};
+
+/// Serves [`PROJECT_PAGES`] without a prefix.
+pub(super) fn router() -> Router<Pages> {
+    PROJECT_PAGES.iter().fold(Router::new(), |router, page| {
+        let handler = match page.method {
+            Method::Get => (page.handler)(MethodFilter::GET),
+            Method::Post => (page.handler)(MethodFilter::POST),
+            Method::LargePost => {
+                (page.handler)(MethodFilter::POST).layer(DefaultBodyLimit::max(FORM_MAX))
+            }
+        };
+        router.route(page.path, handler)
+    })
+}
