@@ -37,6 +37,17 @@ struct AgentsPage {
     frame: Frame,
     verdict: (&'static str, String),
     regions: Vec<RegionCard>,
+    /// The ID and display name of each region that the operator shares with this project.
+    shared: Vec<(Region, String)>,
+}
+
+impl AgentsPage {
+    /// An ID that is probably free. Region IDs are unique across projects.
+    fn example_region(&self) -> String {
+        let name = &self.frame.project.name;
+        let id = format!("{name}-office");
+        Region::parse(&id).map_or_else(|_| name.to_string(), |_| id)
+    }
 }
 
 /// The page of agents.
@@ -45,9 +56,12 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
     let page = {
         let directory = ctx.resources();
         let regions = directory.regions().keys();
+        let shared = directory.shared_region_ids().into_iter();
+        let shared: Vec<_> = shared.map(|id| (id.clone(), directory.display_name(&id))).collect();
         AgentsPage {
             frame,
-            verdict: verdict(&directory),
+            verdict: verdict(&directory, shared.len()),
+            shared,
             regions: regions.map(|region| card(region, &directory)).collect(),
         }
     };
@@ -62,7 +76,7 @@ fn state(agent: &AgentView) -> &'static str {
     }
 }
 
-fn verdict(directory: &Resources) -> (&'static str, String) {
+fn verdict(directory: &Resources, shared: usize) -> (&'static str, String) {
     let agents = directory.agents().values();
     let (mut here, mut lost) = (0, 0);
     for agent in agents {
@@ -70,6 +84,7 @@ fn verdict(directory: &Resources) -> (&'static str, String) {
         lost += usize::from(state(agent) == "lost");
     }
     match (here, lost) {
+        (0, 0) if shared > 0 => ("unknown", counted(shared, "shared region")),
         (0, 0) => ("unknown", "No agents yet".to_owned()),
         (here, 0) => ("up", format!("{} connected", counted(here, "agent"))),
         (here, lost) => {

@@ -165,13 +165,13 @@ impl Lists {
             .has(Values::Watched)
             .then(|| watched_names(directory));
         let channels = directory.channel_names().into_iter();
-        let regions = directory.regions().keys();
+        let regions = directory.usable_region_ids().into_iter();
         Self {
             channels: channels
                 .map(|(name, id)| (id.to_string(), name.to_string()))
                 .collect(),
             regions: regions
-                .map(|region| (region.to_string(), directory.display_name(region)))
+                .map(|region| (region.to_string(), directory.display_name(&region)))
                 .collect(),
             watched: watched.into_iter().flatten().collect(),
         }
