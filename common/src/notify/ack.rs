@@ -23,7 +23,12 @@ pub fn link(body: &Body, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) ->
 
 /// The link for an event to a channel of a project. `None` unless the incident is open and
 /// unacknowledged.
-pub fn link_in(project: ProjectId, body: &Body, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) -> Option<String> {
+pub fn link_in(
+    project: ProjectId,
+    body: &Body,
+    channel: ChannelId,
+    sign: impl Fn(&[u8]) -> Vec<u8>,
+) -> Option<String> {
     let incident = body
         .data
         .incident

@@ -99,7 +99,12 @@ pub(crate) async fn explain(
 }
 
 fn to_wire(ctx: &Viewer, incident: &Incident, detail: Detail) -> v1::Incident {
-    let url = format!("{}/incidents/{}", ctx.public_url(), incident.id);
+    let project_path = ctx.project_settings().dashboard_path();
+    let url = format!(
+        "{}{project_path}/incidents/{}",
+        ctx.public_url(),
+        incident.id
+    );
     incident_to_wire(incident, ctx.project(), url, detail)
 }
 

@@ -212,7 +212,9 @@ impl Senders {
         };
         let body = body(row)?;
         Ok(Message {
-            ack_link: ack::link(&body, row.channel, |text| self.key.derive(text)),
+            ack_link: ack::link_in(channel.project, &body, row.channel, |text| {
+                self.key.derive(text)
+            }),
             ..Message::render_in(zone, &body, &row.region_names, copy_of)
         })
     }

@@ -38,6 +38,8 @@ impl Resources<'_> {
         pub(crate) fn routes() -> &BTreeMap<RouteId, Route>;
         pub(crate) fn status_pages() -> &BTreeMap<StatusPageId, Arc<PublicPage>>;
         pub(crate) fn regions() -> &BTreeMap<Region, RegionRecord>;
+        pub(crate) fn usable_region_ids() -> Vec<Region>;
+        pub(crate) fn shared_region_ids() -> Vec<Region>;
         pub(crate) fn display_name(region: &Region) -> String;
         pub(crate) fn agents() -> &BTreeMap<AgentId, AgentView>;
     }

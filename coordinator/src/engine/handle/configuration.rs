@@ -9,6 +9,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Rou
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::public_url::without_project;
 use vigilmon_common::silence::{Silence, SilenceDraft};
 
 use super::Handle;
@@ -192,7 +193,7 @@ impl Handle {
             on,
             addresses: self.context.probe_addresses.as_deref(),
             now: self.context.clock.now(),
-            public_url: &routing.public_url,
+            public_url: without_project(&routing.public_url, self.project.id),
             new_token,
         };
         let plan = plan(&input, wanted, noted)?;

@@ -57,7 +57,9 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         let directory = ctx.resources();
         let regions = directory.regions().keys();
         let shared = directory.shared_region_ids().into_iter();
-        let shared: Vec<_> = shared.map(|id| (id.clone(), directory.display_name(&id))).collect();
+        let shared: Vec<_> = shared
+            .map(|id| (id.clone(), directory.display_name(&id)))
+            .collect();
         AgentsPage {
             frame,
             verdict: verdict(&directory, shared.len()),

@@ -114,7 +114,9 @@ pub(super) fn router(
     };
     Router::new()
         .merge(routes::router())
-        .merge(project_path::router(routes::router().with_state(pages.clone())))
+        .merge(project_path::router(
+            routes::router().with_state(pages.clone()),
+        ))
         .route("/sign-in", get(sign_in::page).post(sign_in::by_token))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
         .route("/sign-out", post(sign_in::out))

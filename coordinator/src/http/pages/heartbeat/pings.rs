@@ -212,7 +212,9 @@ pub(crate) async fn body(
             "No body is stored for this ping.",
             &format!(
                 "Recent pings are listed at {}.",
-                pages.base.link(&(ctx.project_settings().dashboard_path() + &path(heartbeat.id)))
+                pages
+                    .base
+                    .link(&(ctx.project_settings().dashboard_path() + &path(heartbeat.id)))
             ),
         ),
     })
