@@ -37,6 +37,10 @@ const MAIL_REMEDY: &str = "start it with \
     VIGILMON_SMTP_URL=smtp://user:password@mail.example.org:587?tls=required and \
     VIGILMON_SMTP_FROM=vigilmon@example.org";
 
+/// The fix for a channel of an untrusted project whose URL is not public.
+pub(crate) const PUBLIC_URL_REMEDY: &str =
+    "an untrusted project can send notifications only to public addresses; use a public URL";
+
 /// Checks and seals what users send as channels.
 #[derive(Clone, Debug)]
 pub struct Checker {
@@ -77,7 +81,10 @@ impl Checker {
             let message = format!("unsupported scheme `{}`", url.scheme());
             problems.add(&field, message, remedy);
         } else if let Err(denied) = self.check_host(&url) {
-            let remedy = denied.remedy_for("the coordinator");
+            let remedy = match self.addresses.is_public_only() {
+                true => PUBLIC_URL_REMEDY.to_owned(),
+                false => denied.remedy_for("the coordinator"),
+            };
             problems.add(&field, denied.to_string(), remedy);
         }
         let shown = shown(&url);

@@ -21,6 +21,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Stopwatch;
 
 pub(super) mod failure;
+mod public;
 pub(super) mod trust;
 mod tunnel;
 
@@ -85,7 +86,9 @@ impl Poster {
         })
     }
 
-    pub(super) fn with_proxy(self, proxy: ProxySettings) -> Self {
+    pub(super) fn with_proxy(self, mut proxy: ProxySettings) -> Self {
+        // The proxy could resolve a hostname to an internal address.
+        proxy.remote_dns &= !self.policy.is_public_only();
         Self { proxy, ..self }
     }
 
@@ -205,7 +208,10 @@ impl Poster {
         let url = Url::parse(url)
             .map_err(|_| Failure::new(FailureKind::Permanent, "the channel's URL is invalid"))?;
         self.check_literal(&url)
-            .map_err(|denied| denied_failure(&denied))?;
+            .map_err(|denied| match self.policy.is_public_only() {
+ true => public::denied_failure(&denied),
+ false => denied_failure(&denied),
+})?;
         let request = self
             .client
             .post(url)
@@ -257,6 +263,10 @@ impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
         let policy = Arc::clone(&self.0);
         Box::pin(async move {
+            if policy.is_public_only() {
+                let found = public::resolve(name.as_str()).await?.into_iter();
+                return Ok(Box::new(found.map(|ip| SocketAddr::new(ip, 0))) as Addrs);
+            }
             let found = tokio::net::lookup_host((name.as_str(), 0)).await;
             let found = found.map_err(|_| LookupError::Unresolved(name.as_str().to_owned()))?;
             let mut allowed: Vec<SocketAddr> = Vec::new();

@@ -9,6 +9,7 @@ use vigilmon_common::proxy::Proxy;
 use vigilmon_runtime::tls_failure::{TlsFailure, causes};
 
 use super::REQUEST_TIMEOUT;
+use crate::channels::PUBLIC_URL_REMEDY;
 
 const TRUST_REMEDY: &str = "to trust it, start the coordinator with --channel-ca-file FILE, where \
     FILE is the PEM certificate of the CA or the self-signed certificate";
@@ -20,12 +21,20 @@ pub(super) enum LookupError {
     Denied(Denied),
     #[error("cannot resolve {0}")]
     Unresolved(String),
+    #[error("{0} does not resolve to a public address")]
+    NotPublic(String),
 }
 
 /// The failure of a request, as `what failed: cause; remedy`.
 pub(crate) fn of_request(error: &(dyn Error + 'static), proxy: Option<&Proxy>) -> Failure {
-    if let Some(LookupError::Denied(denied)) = find(error) {
-        return denied_failure(denied);
+    match find::<LookupError>(error) {
+        Some(LookupError::Denied(denied)) => return denied_failure(denied),
+        // The cause may be a DNS outage, so this is retried for as long as a transient failure.
+        Some(lookup @ LookupError::NotPublic(_)) => {
+            let text = format!("address not allowed: {lookup}; {PUBLIC_URL_REMEDY}");
+            return Failure::new(FailureKind::Rejected, text);
+        }
+        Some(LookupError::Unresolved(_)) | None => {}
     }
     let request = find::<reqwest::Error>(error);
     let tls = TlsFailure::of(error, TRUST_REMEDY);

@@ -25,7 +25,7 @@ use vigilmon_common::proxy::{Proxy, TunnelFault};
 use vigilmon_runtime::proxy::tunnel;
 
 use super::failure::{denied_failure, of_request};
-use super::{Poster, REQUEST_TIMEOUT, USER_AGENT};
+use super::{Poster, REQUEST_TIMEOUT, USER_AGENT, public};
 
 /// Limit for the local lookup if the proxy resolves hostnames: such networks often drop DNS queries.
 const OPTIONAL_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -42,11 +42,16 @@ impl Poster {
         proxy: &Proxy,
         request: &Request,
     ) -> Result<(Response, Connection), Failure> {
-        let failure = |text: String| Failure::transient(format!("{text} (through proxy {proxy})"));
+        // An untrusted project must not learn the proxy's address.
+        let shown = (!self.policy.is_public_only()).then_some(proxy);
+        let failure = |text: String| match shown {
+            Some(proxy) => Failure::transient(format!("{text} (through proxy {proxy})")),
+            None => Failure::transient(text),
+        };
         let exchange = async {
             let stream = self.open_tunnel(proxy, request.url()).await?;
             let response = self.send_in_tunnel(stream, request).await;
-            response.map_err(|error| of_request(&*error, Some(proxy)))
+            response.map_err(|error| of_request(&*error, shown))
         };
         let response = timeout(REQUEST_TIMEOUT, exchange).await;
         response
@@ -56,7 +61,13 @@ impl Poster {
     async fn open_tunnel(&self, proxy: &Proxy, url: &Url) -> Result<TcpStream, Failure> {
         let host = url.host_str().unwrap_or_default();
         let port = url.port_or_known_default().unwrap_or_default();
-        let resolved = self.resolve(url).await;
+        let resolved = match url.domain().filter(|_| self.policy.is_public_only()) {
+            Some(name) => {
+                let found = public::resolve(name).await;
+                found.map_err(|error| of_request(&error, None))?
+            }
+            None => self.resolve(url).await,
+        };
         let targets = self
             .proxy
             .tunnel_targets((host, port), &resolved, &self.policy);
@@ -79,6 +90,12 @@ impl Poster {
             if !error.fault.depends_on_target() {
                 break;
             }
+        }
+        if self.policy.is_public_only() {
+            tracing::warn!(error = text, "proxy tunnel failed for an untrusted project");
+            text = "cannot connect through the outbound proxy; check that the server is running, \
+                or contact an operator"
+                .to_owned();
         }
         Err(Failure::transient(text))
     }

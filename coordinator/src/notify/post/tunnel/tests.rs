@@ -159,3 +159,26 @@ async fn remote_dns_sends_the_hostname_and_is_suggested_after_a_403() {
         assert_eq!(detail.contains("--proxy-remote-dns"), !remote_dns);
     }
 }
+
+#[tokio::test]
+async fn an_untrusted_project_gets_no_tunnel_to_a_local_host_even_with_remote_dns() {
+    let (poster, listener) = poster(AddressPolicy::public_only(), true).await;
+    for host in ["localhost", "hooks.localhost"] {
+        let detail = post(&poster, &format!("http://{host}/")).await.detail;
+        let expected = format!("address not allowed: {host} does not resolve to a public address");
+        assert!(detail.starts_with(&expected), "{detail}");
+    }
+    assert!(listener.into_std().unwrap().accept().is_err());
+}
+
+#[tokio::test]
+async fn an_untrusted_project_does_not_learn_the_address_of_the_proxy() {
+    let (poster, listener) = poster(AddressPolicy::public_only(), true).await;
+    // Only the test's proxy is contacted, and it opens no tunnel.
+    let url = Url::parse("http://93.184.215.14/").unwrap();
+    let opening = poster.open_tunnel(poster.proxy.proxy.as_ref().unwrap(), &url);
+    let (opened, _) = tokio::join!(opening, accept_connect(&listener, 403));
+    let detail = opened.unwrap_err().text;
+    assert!(detail.contains("through the outbound proxy"), "{detail}");
+    assert!(!detail.contains("127.0.0.1"), "{detail}");
+}
