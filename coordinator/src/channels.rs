@@ -40,6 +40,12 @@ const MAIL_REMEDY: &str = "start it with \
 /// The fix for a channel of an untrusted project whose URL is not public.
 pub(crate) const PUBLIC_URL_REMEDY: &str =
     "an untrusted project can send notifications only to public addresses; use a public URL";
+/// The fix for a recipient who is not a member of an untrusted project.
+pub(crate) const MEMBERS_REMEDY: &str = "an untrusted project can email only its members; invite \
+    each recipient with `vigilmon member invite`, and wait until they have joined";
+pub(crate) const NO_TEMPLATES: &str = "an untrusted project cannot use templates";
+pub(crate) const NO_TEMPLATES_REMEDY: &str =
+    "remove the template, or ask an operator to make the project trusted";
 
 /// Checks and seals what users send as channels.
 #[derive(Clone, Debug)]

@@ -11,7 +11,7 @@ use vigilmon_proto::convert::channel::channel_to_wire;
 use vigilmon_proto::v1;
 
 use super::warnings::unrouted_since;
-use super::{Editor, Object, Result, Viewer, error, etag, names, page};
+use super::{Editor, Object, Result, Viewer, error, etag, names, page, trust};
 use crate::channels::{name, show_once};
 
 pub(crate) async fn list(
@@ -133,6 +133,7 @@ async fn validate(
     let time_zone = sets("time_zone", !given.time_zone.is_empty())
         .then(|| Zone::parse(&given.time_zone, &mut problems));
     let sealed = if sets("kind", given.kind.is_some()) {
+        trust::check_recipients(ctx, given.kind.as_ref(), &mut problems);
         let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
         checker
             .seal_waiting(given.kind, kept, &mut problems)

@@ -186,8 +186,9 @@ async fn planned(
     prune: Option<v1::Prune>,
 ) -> Result<Planned> {
     let wire = error::required(wire, "configuration")?;
-    let ctx = ctx.clone();
+    let caller = ctx.clone();
     let work = tokio::task::spawn_blocking(move || {
+        let ctx = caller;
         let on = ctx.configuration();
         let mut reading = Reading {
             ctx: &ctx,
@@ -213,8 +214,12 @@ async fn planned(
             moved,
         }
     });
-    work.await
-        .map_err(|error| ApiError::Internal(error.to_string()))
+    let planned = work.await;
+    let planned = planned.map_err(|error| ApiError::Internal(error.to_string()))?;
+    for save in planned.plan.iter().flat_map(|plan| &plan.status_pages) {
+        super::trust::authorize_host(ctx, save.former.as_ref(), &save.now)?;
+    }
+    Ok(planned)
 }
 
 /// What is wanted, as it is read from the wire.
@@ -310,6 +315,7 @@ impl Reading<'_> {
         let mut below = Problems::none();
         let checker = self.ctx.channel_checker();
         let sealed = checker.seal(given.kind.as_ref(), stored, &mut below);
+        super::trust::check_recipients(self.ctx, given.kind.as_ref(), &mut below);
         let time_zone = Zone::parse(&given.time_zone, &mut below);
         self.problems.extend_below(at, below);
         let kind = sealed.map(|(kind, made)| {

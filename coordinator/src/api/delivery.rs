@@ -89,6 +89,7 @@ pub(crate) async fn test_within(
     timeout: Duration,
 ) -> Result<v1::TestChannelResponse> {
     let channel = channel::find(ctx, &request.r#ref)?;
+    ctx.admit_on_demand()?;
     let key = ctx.test_channel(&channel.id.to_string()).await?;
     let first = first_attempt(ctx, &channel, timeout, |one| one.key == key).await?;
     Ok(v1::TestChannelResponse {
@@ -106,6 +107,7 @@ pub(crate) async fn resend(
         return Err(error::absent("delivery"));
     }
     let channel = &channel::find(ctx, &request.r#ref)?;
+    ctx.admit_on_demand()?;
     reject_pending(ctx, channel, &request.delivery).await?;
     let record = settled(ctx, channel, &request.delivery).await?;
     reject_stale_alert(ctx, &channel.kind, &record)?;

@@ -6,7 +6,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
 use super::etag;
-use crate::engine::{self, CommandError, Object};
+use crate::engine::{self, CommandError, Object, Throttled};
 use crate::store::StoreError;
 
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
@@ -40,7 +40,7 @@ pub(crate) enum ApiError {
     /// An event stream cannot resume from the cursor. `oldest` is the nearest valid one.
     #[error("{message}")]
     CursorOutOfRange { message: String, oldest: String },
-    /// A limit on concurrent use is reached.
+    /// A rate limit, or a limit on concurrent use, is reached.
     #[error("{0}")]
     Exhausted(String),
     /// The coordinator is stopping, or a store has failed.
@@ -74,6 +74,12 @@ impl From<CommandError> for ApiError {
             CommandError::Refused { message, hint } => Self::Rejected { message, hint },
             CommandError::Unavailable(_) => Self::Unavailable(message),
         }
+    }
+}
+
+impl From<Throttled> for ApiError {
+    fn from(throttled: Throttled) -> Self {
+        Self::Exhausted(throttled.to_string())
     }
 }
 

@@ -12,7 +12,7 @@ use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
 use super::{ApiError, Result, Streaming, Viewer};
-use crate::engine::{WatchError, Watcher};
+use crate::engine::{StreamPermit, WatchError, Watcher};
 use crate::store::{CommitNo, EventRecord, PendingId};
 
 /// The cursor that starts at the oldest retained event.
@@ -21,6 +21,7 @@ const OLDEST: &str = "oldest";
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) async fn watch(ctx: &Viewer, request: v1::WatchRequest) -> Result<Streaming<v1::Event>> {
+    let permit = ctx.open_stream()?;
     let epoch = ctx.epoch();
     let cursor = match (request.cursor.as_str(), read(&request.cursor, epoch)) {
         ("", _) => None,
@@ -42,6 +43,7 @@ pub(crate) async fn watch(ctx: &Viewer, request: v1::WatchRequest) -> Result<Str
         ctx: ctx.clone(),
         watcher,
         ready: VecDeque::new(),
+        _permit: permit,
     };
     let events = stream::try_unfold(subscription, |mut subscription| async {
         Ok(Some((subscription.next().await?, subscription)))
@@ -54,6 +56,7 @@ struct Subscription {
     ctx: Viewer,
     watcher: Watcher,
     ready: VecDeque<EventRecord>,
+    _permit: StreamPermit,
 }
 
 impl Subscription {

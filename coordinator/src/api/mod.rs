@@ -50,9 +50,11 @@ pub(crate) mod silence;
 pub(crate) mod status_page;
 mod surroundings;
 mod token;
+mod trust;
 mod uptime;
 mod warnings;
 
+pub(crate) use crate::engine::StreamPermit;
 pub(crate) use context::{Admin, Editor, Gateway, Operator, RequiredRole, Resources, Viewer};
 pub(crate) use error::{ApiError, Result, combine_problems, merge_problems, not_found};
 pub(crate) use method::{Method, Reply, Streaming};

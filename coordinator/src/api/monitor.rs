@@ -182,6 +182,7 @@ pub(crate) fn check_from(
             CheckTarget::Inline(Box::new(draft(ctx, INLINE_CHECK_NAME, &spec, source)?))
         }
     };
+    ctx.admit_on_demand()?;
     let (count, rows) = ctx.check(target)?;
     Ok(ReceiverStream::new(rows).take(count).boxed())
 }

@@ -7,7 +7,7 @@ use vigilmon_proto::convert::status_page::{
 };
 use vigilmon_proto::v1;
 
-use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page};
+use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page, trust};
 
 /// How often an update without an etag is attempted while others edit the same page.
 const EDIT_TRIES: u32 = 10;
@@ -137,7 +137,11 @@ pub(crate) fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
 }
 
 fn new_draft(ctx: &Viewer, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
-    draft(ctx, error::required(request.status_page, "status_page")?)
+    draft(
+        ctx,
+        error::required(request.status_page, "status_page")?,
+        None,
+    )
 }
 
 fn edited_draft(
@@ -147,11 +151,19 @@ fn edited_draft(
 ) -> Result<StatusPageDraft> {
     let given = error::required(request.status_page.as_ref(), "status_page")?;
     let mask = request.update_mask.clone().unwrap_or_default().paths;
-    draft(ctx, updated(&to_wire(ctx, stored), given, &mask)?)
+    draft(
+        ctx,
+        updated(&to_wire(ctx, stored), given, &mask)?,
+        Some(stored),
+    )
 }
 
 /// Converts and validates a status page.
-fn draft(ctx: &Viewer, wire: v1::StatusPage) -> Result<StatusPageDraft> {
+fn draft(
+    ctx: &Viewer,
+    wire: v1::StatusPage,
+    stored: Option<&StatusPage>,
+) -> Result<StatusPageDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
     let directory = ctx.directory();
@@ -159,6 +171,10 @@ fn draft(ctx: &Viewer, wire: v1::StatusPage) -> Result<StatusPageDraft> {
         watched: &|reference| directory.find_watched(reference),
         public_url: ctx.public_url(),
     };
-    error::combine_problems(problems, draft.check(&known))?;
+    let page = draft.check(&known);
+    if let Ok(page) = &page {
+        trust::authorize_host(ctx, stored, page)?;
+    }
+    error::combine_problems(problems, page)?;
     Ok(draft)
 }

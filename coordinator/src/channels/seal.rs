@@ -15,7 +15,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 use vigilmon_runtime::random;
 
-use super::Checker;
+use super::{Checker, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::engine::CommandError;
 
 /// A channel's kind, checked and sealed, and a secret that was made for it, to be shown once.
@@ -244,6 +244,10 @@ impl Checker {
         template::check_headers(&pairs, &mut problems);
         let template = match given.template.trim() {
             "" => None,
+            _ if self.addresses.is_public_only() => {
+                problems.add("webhook.template", NO_TEMPLATES, NO_TEMPLATES_REMEDY);
+                None
+            }
             MASK => noted(
                 keep("webhook.template", kept_template, has_moved),
                 &mut problems,

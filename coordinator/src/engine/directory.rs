@@ -441,13 +441,23 @@ impl Directory {
     /// # Errors
     /// No agent is connected, or all that are lack a capability.
     pub fn agent_for(&self, region: &Region, kind: &Kind) -> Result<&AgentView, Reason> {
+        self.capable_agent(region, kind, false)
+    }
+
+    /// Like [`Self::agent_for`], for a check that may be restricted to public addresses.
+    pub(crate) fn capable_agent(
+        &self,
+        region: &Region,
+        kind: &Kind,
+        public_only: bool,
+    ) -> Result<&AgentView, Reason> {
         let connected = self
             .agents
             .values()
             .filter(|a| a.record.region == *region && a.session.is_some());
         let mut lacking = None;
         for agent in connected {
-            match kind.lacks(&agent.record.capabilities) {
+            match kind.missing_capability(public_only, &agent.record.capabilities) {
                 None => return Ok(agent),
                 Some(word) => lacking = Some(word),
             }

@@ -32,6 +32,7 @@ mod statuses;
 mod testkit;
 #[cfg(test)]
 mod tests;
+mod trust;
 mod uptime;
 
 pub(crate) use command::same_version;
@@ -54,5 +55,6 @@ pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, Ping
 pub use incidents::SharedIncidents;
 pub use start::{Options, start, start_with};
 pub use statuses::{HeartbeatStatuses, MonitorStatuses, StatusCache};
+pub(crate) use trust::{StreamPermit, Throttled};
 
 pub use crate::notify::Waiting;

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::{Scope, Subject};
-use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::notify::{silenced, warnings};
 
@@ -13,7 +13,7 @@ use super::fleet;
 use super::handle::Handle;
 use super::heartbeats::HeartbeatMessage;
 use super::owner::ShardMessage;
-use crate::notify::{Channels, Sender, Waiting};
+use crate::notify::{Channels, Sender, Untrusted, Waiting};
 
 #[async_trait]
 impl Notifier for Sender {
@@ -44,6 +44,27 @@ impl Channels for Handle {
     fn down_in_project_of(&self, channel: &Channel) -> Option<usize> {
         let open = self.in_project_of(channel.project).incidents(true);
         Some(open.iter().filter(|one| one.scope == Scope::Global).count())
+    }
+
+    fn untrusted(&self, channel: &Channel) -> Option<Untrusted> {
+        if self
+            .context
+            .projects
+            .get(channel.project)
+            .settings()
+            .trusted
+        {
+            return None;
+        }
+        let project = self.in_project_of(channel.project);
+        let mut members = match &channel.kind {
+            ChannelKind::Email { to } => to.clone(),
+            ChannelKind::Webhook { .. } | ChannelKind::Post { .. } | ChannelKind::Inbox => {
+                Vec::new()
+            }
+        };
+        members.retain(|address| project.is_member(address));
+        Some(Untrusted { members })
     }
 
     fn next_row(&self) -> u64 {

@@ -20,6 +20,7 @@ use super::command::{CommandError, Object};
 use super::directory::{Directory, Index, Key, SharedDirectory};
 use super::incidents::SharedIncidents;
 use super::statuses::{HeartbeatStatuses, MonitorStatuses};
+use super::trust::Throttle;
 use crate::store::State;
 
 /// One project's resources and their current state.
@@ -35,6 +36,7 @@ pub(crate) struct ProjectState {
     pub(crate) heartbeat_statuses: HeartbeatStatuses,
     /// Incremented when something that a page may show has changed.
     pub(crate) changed: watch::Sender<u64>,
+    pub(crate) throttle: Throttle,
 }
 
 impl ProjectState {
@@ -261,6 +263,7 @@ fn new_state(
         statuses: MonitorStatuses::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),
+        throttle: Throttle::default(),
     })
 }
 

@@ -87,7 +87,7 @@ pub async fn start_with(
     }
     let uptime = SharedUptime::load(&options.stores, &state, now).await?;
     let context = environment(&options, constants, &state, uptime, now);
-    let (assignments, statuses) = assign(&state, now);
+    let (assignments, statuses) = assign(&state, &context.projects, now);
     for project in context.projects.all() {
         for (agent, view) in project.directory.write().agents_mut() {
             view.monitors = assignments.count(*agent);
@@ -180,8 +180,8 @@ fn environment(
 
 /// Deals out the monitors as they were: an agent that had a session when the process ended counts
 /// as lost from now on until it comes; one that was gone before stays so.
-fn assign(state: &State, now: Time) -> (Assignments, Vec<AgentStatusChange>) {
-    let mut assignments = Assignments::new(state.epoch, state.revision);
+fn assign(state: &State, projects: &Projects, now: Time) -> (Assignments, Vec<AgentStatusChange>) {
+    let mut assignments = Assignments::new(state.epoch, state.revision, projects.clone());
     for agent in state.agents.values() {
         assignments.set_agent(agent.id, &agent.region, Some(agent.lost_at.unwrap_or(now)));
         assignments.set_first_seen(agent.id, agent.first_seen);

@@ -19,6 +19,7 @@ use zeroize::Zeroizing;
 use super::email::Mailer;
 use super::post::Poster;
 use super::webhook;
+use crate::channels::{MEMBERS_REMEDY, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::demo::inbox::{Inbox, InboxMessage};
 use crate::secret::SecretKey;
 use crate::smtp::{Authorities, Smtp};
@@ -27,14 +28,24 @@ use crate::smtp::{Authorities, Smtp};
 pub struct Senders {
     key: SecretKey,
     poster: Poster,
+    /// For untrusted projects. A pooled connection of `poster` may lead to a private address.
+    public_poster: Poster,
     mailer: Option<Mailer>,
     inbox: Inbox,
+}
+
+/// The restrictions on a channel of an untrusted project.
+#[derive(Debug, Default)]
+pub struct Untrusted {
+    /// The channel's email recipients who are active members of the project.
+    pub members: Vec<String>,
 }
 
 /// What goes out as one message.
 pub(super) struct Attempt<'a> {
     /// At least one; several make a digest.
     pub(super) rows: &'a [Row],
+    pub(super) untrusted: Option<Untrusted>,
     /// The channels that could not deliver them.
     pub(super) copy_of: Option<String>,
     pub(super) down_now: Option<usize>,
@@ -54,6 +65,7 @@ impl Senders {
         Ok(Self {
             key,
             poster: Poster::new(Arc::new(addresses))?,
+            public_poster: Poster::new(Arc::new(AddressPolicy::public_only()))?,
             mailer: smtp.map(Mailer::new).transpose()?,
             inbox,
         })
@@ -63,7 +75,8 @@ impl Senders {
     #[must_use]
     pub fn with_proxy(self, proxy: ProxySettings) -> Self {
         Self {
-            poster: self.poster.with_proxy(proxy),
+            poster: self.poster.with_proxy(proxy.clone()),
+            public_poster: self.public_poster.with_proxy(proxy),
             ..self
         }
     }
@@ -73,8 +86,10 @@ impl Senders {
     /// # Errors
     /// TLS cannot be set up.
     pub fn with_authorities(self, authorities: &Authorities) -> anyhow::Result<Self> {
+        let certificates = authorities.certificates();
         Ok(Self {
-            poster: self.poster.with_certificates(authorities.certificates())?,
+            poster: self.poster.with_certificates(certificates)?,
+            public_poster: self.public_poster.with_certificates(certificates)?,
             ..self
         })
     }
@@ -98,7 +113,10 @@ impl Senders {
         attempt: &Attempt<'_>,
         now: Time,
     ) -> Result<Attempted, Failure> {
-        let poster = &self.poster;
+        let poster = match attempt.untrusted {
+            Some(_) => &self.public_poster,
+            None => &self.poster,
+        };
         let row = &attempt.rows[0];
         if attempt.rows.len() > 1 && !channel.kind.takes_digests() {
             return Err(Failure::transient(
@@ -148,6 +166,12 @@ impl Senders {
             }
             ChannelKind::Email { to } => match &self.mailer {
                 Some(mailer) => {
+                    let to = attempt.untrusted.as_ref().map_or(to, |it| &it.members);
+                    if to.is_empty() && !to_one {
+                        let text =
+                            format!("no recipient is a member of the project; {MEMBERS_REMEDY}");
+                        return Err(Failure::new(FailureKind::Permanent, text));
+                    }
                     mailer
                         .send(to, attempt.rows, &self.message(channel, attempt)?)
                         .await
@@ -188,6 +212,10 @@ impl Senders {
         let Some(source) = source else {
             return Ok(Some(row.body.clone()));
         };
+        if attempt.untrusted.is_some() {
+            let text = format!("{NO_TEMPLATES}; {NO_TEMPLATES_REMEDY}");
+            return Err(Failure::new(FailureKind::Rejected, text));
+        }
         let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
         let rendered = template::render_as(
             content_type,

@@ -21,7 +21,7 @@ mod unstored;
 mod webhook;
 mod worker;
 
-pub use attempt::Senders;
+pub use attempt::{Senders, Untrusted};
 pub use mailbox::{Mailbox, Sender, Waiting, channel};
 pub(crate) use post::{failure::of_request as request_failure, trust::client_config};
 pub use worker::{Channels, Options, Worker};

@@ -209,9 +209,9 @@ impl Poster {
             .map_err(|_| Failure::new(FailureKind::Permanent, "the channel's URL is invalid"))?;
         self.check_literal(&url)
             .map_err(|denied| match self.policy.is_public_only() {
- true => public::denied_failure(&denied),
- false => denied_failure(&denied),
-})?;
+                true => public::denied_failure(&denied),
+                false => denied_failure(&denied),
+            })?;
         let request = self
             .client
             .post(url)

@@ -10,7 +10,7 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::Row;
 use vigilmon_runtime::clock::SharedClock;
 
-use super::attempt::{Attempt, Senders};
+use super::attempt::{Attempt, Senders, Untrusted};
 
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 
@@ -42,6 +42,8 @@ impl Senders {
     async fn deliver(&self, channel: &Channel, row: &Row, clock: &SharedClock) {
         let attempt = Attempt {
             rows: std::slice::from_ref(row),
+            // Only `default` is known to be trusted without the engine.
+            untrusted: (!channel.project.is_default()).then(Untrusted::default),
             copy_of: None,
             down_now: None,
         };

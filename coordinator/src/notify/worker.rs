@@ -25,7 +25,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock, Stopwatch};
 use vigilmon_runtime::random;
 
-use super::attempt::{Attempt, Senders};
+use super::attempt::{Attempt, Senders, Untrusted};
 use super::mailbox::{Event, Mailbox, Waiting};
 use super::outbox::Outbox;
 use super::record::{records, subject};
@@ -55,6 +55,11 @@ pub trait Channels: Send + Sync {
     /// Like [`Self::down_now`], but only in the channel's project.
     fn down_in_project_of(&self, _channel: &Channel) -> Option<usize> {
         self.down_now()
+    }
+
+    /// The restrictions on a channel, if its project is untrusted.
+    fn untrusted(&self, _channel: &Channel) -> Option<Untrusted> {
+        None
     }
 
     /// A number for a new row.
@@ -415,6 +420,7 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
             let is_digest = rows.len() > 1;
             let attempt = Attempt {
                 rows,
+                untrusted: shared.channels.untrusted(&channel),
                 copy_of: copies_of(&*shared.channels, rows),
                 down_now: is_digest
                     .then(|| shared.channels.down_in_project_of(&channel))

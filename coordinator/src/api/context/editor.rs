@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
+use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
 use vigilmon_common::id::{IncidentId, RouteId, StatusPageId};
 use vigilmon_common::incident::Incident;
@@ -20,7 +21,7 @@ use super::Editor;
 use crate::api::Result;
 use crate::channels::Checker;
 use crate::demo::DemoSite;
-use crate::engine::{CheckRow, CheckTarget, CommandError, Configuration, Plan, Wanted};
+use crate::engine::{CheckRow, CheckTarget, CommandError, Configuration, Plan, Throttled, Wanted};
 use crate::secret::SecretKey;
 use crate::store::{DeliveryRecord, PingKeyRecord};
 
@@ -29,8 +30,12 @@ impl Editor {
         &self.api().key
     }
 
-    pub(in crate::api) fn channel_checker(&self) -> &Arc<Checker> {
-        &self.api().channels
+    pub(in crate::api) fn channel_checker(&self) -> Arc<Checker> {
+        let mut checker = Arc::clone(&self.api().channels);
+        if !self.is_trusted() {
+            Arc::make_mut(&mut checker).addresses = AddressPolicy::public_only();
+        }
+        checker
     }
 
     pub(in crate::api) fn demo_site(&self) -> Option<&DemoSite> {
@@ -39,6 +44,8 @@ impl Editor {
 
     delegate! {
         pub(in crate::api) fn check(target: CheckTarget) -> Result<(usize, mpsc::Receiver<CheckRow>), CommandError>;
+        pub(in crate::api) fn admit_on_demand() -> Result<(), Throttled>;
+        pub(in crate::api) fn is_member(address: &str) -> bool;
         pub(in crate::api) fn check_draft(draft: &MonitorDraft) -> Result<MonitorSpec, Problems>;
         pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
         pub(in crate::api) fn plan(

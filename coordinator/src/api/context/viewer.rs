@@ -24,7 +24,8 @@ use super::{Resources, Viewer};
 use crate::api::{Object, Result, not_found};
 use crate::engine::{
     CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorStatuses,
-    PublicPage, Standing, UptimeLately, Waiting, WatchError, Watched, Watcher,
+    PublicPage, Standing, StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched,
+    Watcher,
 };
 use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -46,6 +47,10 @@ impl Viewer {
         }
     }
 
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.project.trusted
+    }
+
     pub(crate) fn channel_name(&self, id: ChannelId) -> Option<Name> {
         Some(self.directory().channels().get(&id)?.name.clone())
     }
@@ -60,6 +65,7 @@ impl Viewer {
         pub(crate) fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub(crate) fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
         pub(crate) fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
+        pub(crate) fn open_stream() -> Result<StreamPermit, Throttled>;
         pub(crate) fn changes() -> watch::Receiver<u64>;
         pub(in crate::api) fn incident(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) fn watched(reference: &str) -> Option<Watched>;

@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId};
 use vigilmon_common::monitor::Monitor;
@@ -23,6 +22,7 @@ use vigilmon_runtime::random;
 
 use self::watched::Watched;
 use super::{Configuration, Wanted, WantedChannel, WantedRegion};
+use crate::engine::trust::TargetPolicy;
 use crate::store::RegionRecord;
 
 mod silences;
@@ -106,7 +106,7 @@ pub(crate) struct PlanInput<'a> {
     /// What exists.
     pub(crate) on: &'a Configuration,
     /// What agents may reach.
-    pub(crate) addresses: Option<&'a AddressPolicy>,
+    pub(crate) addresses: TargetPolicy<'a>,
     /// When.
     pub(crate) now: Time,
     /// Where people reach the coordinator.

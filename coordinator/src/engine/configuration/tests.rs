@@ -7,6 +7,7 @@ use vigilmon_runtime::random;
 
 use super::*;
 use crate::engine::configuration::plan::{PlanInput, plan};
+use crate::engine::trust::TargetPolicy;
 
 mod heartbeats;
 
@@ -64,7 +65,7 @@ fn planned(
 ) -> Result<Plan, vigilmon_common::problem::Problems> {
     let input = PlanInput {
         on,
-        addresses: None,
+        addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
         new_token: &new_token,
@@ -186,7 +187,7 @@ fn what_is_wrong_still_counts_as_there() {
     let on = Configuration::default();
     let input = PlanInput {
         on: &on,
-        addresses: None,
+        addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
         new_token: &new_token,

@@ -14,6 +14,7 @@ use vigilmon_common::session::assignment::{Assigned, Delta, Position, Snapshot};
 use vigilmon_common::time::Time;
 
 use crate::engine::owner::AgentStatusChange;
+use crate::engine::projects::Projects;
 use crate::store::{AssignmentSpan, Change, HistoryRecord};
 
 /// Every shard: this coordinator owns all.
@@ -51,6 +52,7 @@ pub(crate) struct Reassigned {
 
 /// See the module.
 pub(crate) struct Assignments {
+    projects: Projects,
     epoch: Epoch,
     revision: u64,
     agents: BTreeMap<AgentId, Of>,
@@ -61,8 +63,9 @@ pub(crate) struct Assignments {
 
 impl Assignments {
     /// Nobody checks anything yet.
-    pub(crate) fn new(epoch: Epoch, revision: u64) -> Self {
+    pub(crate) fn new(epoch: Epoch, revision: u64, projects: Projects) -> Self {
         Self {
+            projects,
             epoch,
             revision,
             agents: BTreeMap::new(),
@@ -282,15 +285,20 @@ impl Assignments {
         let kind = &monitor.spec.kind;
         // Nearly every monitor needs nothing that some agent lacks.
         let needs_more = kind.lacks::<&str>(&[]).is_some();
-        let is_able = |agent: AgentId| {
-            let of = self.agents.get(&agent);
-            of.is_some_and(|of| kind.lacks(&of.capabilities).is_none())
-        };
         for region in &monitor.spec.regions {
             let Some(pool) = by_region.get(region) else {
                 continue;
             };
-            let mut chosen = pool.choose(monitor.id, |agent| !needs_more || is_able(agent));
+            let public_only = self.projects.is_public_only(monitor.project, region);
+            let is_able = |agent: AgentId| {
+                let of = self.agents.get(&agent);
+                of.is_some_and(|of| {
+                    kind.missing_capability(public_only, &of.capabilities)
+                        .is_none()
+                })
+            };
+            let any_agent = !needs_more && !public_only;
+            let mut chosen = pool.choose(monitor.id, |agent| any_agent || is_able(agent));
             // The first replica has the region's slot, on which the detection time depends.
             chosen.sort_by_key(|&agent| !pool.is_active(agent));
             let replicas = u16::try_from(chosen.len()).unwrap_or(u16::MAX);
@@ -303,7 +311,10 @@ impl Assignments {
                     replica,
                     replicas,
                 );
-                if let Some(assignment) = assignment {
+                if let Some(mut assignment) = assignment {
+                    if public_only {
+                        assignment = assignment.public_only();
+                    }
                     wanted.insert(agent, (region.clone(), assignment));
                 }
             }

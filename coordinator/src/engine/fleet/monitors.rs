@@ -19,6 +19,7 @@ use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, owner_of, same_version};
 use crate::engine::owner::{AgentStatusChange, ShardMessage};
+use crate::engine::trust::TargetPolicy;
 use crate::store::Change;
 use crate::tls::client_certificate;
 
@@ -216,10 +217,11 @@ impl ProjectFleet<'_> {
         let directory = self.directory.read();
         let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
+        let local = self.context.probe_addresses.as_deref();
         draft.check(&Known {
             regions: Some(&regions),
             channels: Some(&channels),
-            addresses: self.context.probe_addresses.as_deref(),
+            addresses: TargetPolicy::new(&self.project, &directory, local).of(draft),
             client_certificates: Some(client_certificate::check),
         })
     }

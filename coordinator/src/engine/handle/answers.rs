@@ -19,6 +19,7 @@ use vigilmon_runtime::supervisor::Policy;
 
 use super::Handle;
 use crate::engine::command::CommandError;
+use crate::engine::trust::TargetPolicy;
 use crate::tls::client_certificate;
 
 /// Checks that may be waited for at once; more are refused.
@@ -98,14 +99,17 @@ impl Handle {
                 hint: "try again in a moment".to_owned(),
             });
         }
-        let what = Arc::new(CheckSpec {
-            kind: spec.kind.clone(),
-            timeout: spec.timeout,
-            public_only: false,
-        });
         let (rows, receiver) = mpsc::channel(spec.regions.len().max(1));
         let mut nonces = Vec::new();
         for region in &spec.regions {
+            let what = Arc::new(CheckSpec {
+                kind: spec.kind.clone(),
+                timeout: spec.timeout,
+                public_only: self
+                    .context
+                    .projects
+                    .is_public_only(self.project.id, region),
+            });
             match self.ask(region, &what, &rows) {
                 Ok(nonce) => nonces.push(nonce),
                 Err(why) => {
@@ -155,7 +159,7 @@ impl Handle {
         draft.check(&Known {
             regions: Some(&regions),
             channels: Some(&channels),
-            addresses: None,
+            addresses: TargetPolicy::new(&self.project, &directory, None).of(draft),
             client_certificates: Some(client_certificate::check),
         })
     }
@@ -168,7 +172,7 @@ impl Handle {
     ) -> Result<u64, Reason> {
         let agent = {
             let directory = self.directory.read();
-            let agent = directory.agent_for(region, &what.kind)?;
+            let agent = directory.capable_agent(region, &what.kind, what.public_only)?;
             (agent.record.id, agent.record.name.clone())
         };
         let nonce = random::number();

@@ -15,6 +15,7 @@ use vigilmon_common::silence::{Silence, SilenceDraft};
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
 use crate::engine::configuration::{Configuration, Plan, PlanInput, Wanted, plan};
+use crate::engine::trust::TargetPolicy;
 use crate::notify::Waiting;
 use crate::store::DeliveryRecord;
 
@@ -189,9 +190,11 @@ impl Handle {
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
         let routing = self.routing();
+        let local = self.context.probe_addresses.as_deref();
+        let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
         let input = PlanInput {
             on,
-            addresses: self.context.probe_addresses.as_deref(),
+            addresses,
             now: self.context.clock.now(),
             public_url: without_project(&routing.public_url, self.project.id),
             new_token,

@@ -17,7 +17,7 @@ use vigilmon_common::project::Project;
 
 use super::guard::{select, user};
 use super::{Pages, failed};
-use crate::api::Viewer;
+use crate::api::{StreamPermit, Viewer};
 use crate::http::UNBUFFERED;
 
 /// Open pages at once; a further one must be reloaded by hand.
@@ -53,6 +53,7 @@ struct Listening {
     told: bool,
     ended: bool,
     _place: OwnedSemaphorePermit,
+    _permit: StreamPermit,
 }
 
 impl Listening {
@@ -76,6 +77,10 @@ pub(super) async fn stream(
         let text = "too many live connections; reload this page to see updates";
         return failed(StatusCode::SERVICE_UNAVAILABLE, text);
     };
+    let permit = match ctx.open_stream() {
+        Ok(permit) => permit,
+        Err(error) => return failed(StatusCode::TOO_MANY_REQUESTS, &error.to_string()),
+    };
     let again = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let listening = Listening {
         known: again.map_or(since.since, str::to_owned),
@@ -86,6 +91,7 @@ pub(super) async fn stream(
         told: false,
         ended: false,
         _place: place,
+        _permit: permit,
     };
     let events = futures_util::stream::unfold(listening, next);
     let events = Sse::new(events).keep_alive(KeepAlive::default());

@@ -363,7 +363,8 @@ impl IntoResponse for PageError {
         let (status, title, hint) = match &self.0 {
             ApiError::NotFound { .. } => (StatusCode::NOT_FOUND, "Not found", ""),
             ApiError::Rejected { hint, .. } => (StatusCode::CONFLICT, FAILED, hint.as_str()),
-            ApiError::Unavailable(_) | ApiError::Exhausted(_) => (
+            ApiError::Exhausted(_) => (StatusCode::TOO_MANY_REQUESTS, "Too many requests", ""),
+            ApiError::Unavailable(_) => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "Service unavailable",
                 "Try again in a moment.",

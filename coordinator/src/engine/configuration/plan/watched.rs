@@ -49,7 +49,7 @@ impl Planner<'_> {
         let known = Known {
             regions: Some(regions),
             channels: Some(&channels.names),
-            addresses: self.input.addresses,
+            addresses: None,
             client_certificates: Some(client_certificate::check),
         };
         let mut seen = Seen::new();
@@ -76,7 +76,11 @@ impl Planner<'_> {
         for (index, draft) in drafts.iter().enumerate() {
             let at = format!("monitors[{index}]");
             self.take_name(Object::Monitor, &at, draft.name.as_deref(), seen);
-            match draft.check(known) {
+            let known = Known {
+                addresses: self.input.addresses.of(draft),
+                ..*known
+            };
+            match draft.check(&known) {
                 Ok(spec) => self.save_monitor(existing.get(&spec.name), spec),
                 Err(below) => self.note_below(&at, below),
             }
