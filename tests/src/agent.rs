@@ -45,10 +45,32 @@ impl Agent {
         region: &str,
         environment: Vec<(String, OsString)>,
     ) -> Self {
+        Self::enroll(coordinators, "default", region, environment)
+    }
+
+    /// Starts an agent in a region of this project.
+    #[must_use]
+    pub fn start_in_project(up: &Up, project: &str, region: &str) -> Self {
+        Self::enroll(&[up], project, region, Vec::new())
+    }
+
+    fn enroll(
+        coordinators: &[&Up],
+        project: &str,
+        region: &str,
+        environment: Vec<(String, OsString)>,
+    ) -> Self {
         let up = coordinators[0];
-        let made = up
-            .cli()
-            .json(&["agent", "token", "add", "--region", region]);
+        let add = [
+            "--project",
+            project,
+            "agent",
+            "token",
+            "add",
+            "--region",
+            region,
+        ];
+        let made = up.cli().json(&add);
         let token = made["token"]
             .as_str()
             .expect("the token is printed once")

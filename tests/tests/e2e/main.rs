@@ -30,6 +30,7 @@ mod heartbeats;
 mod idle_connections;
 mod input;
 mod integrators;
+mod isolation;
 mod join_tokens;
 mod keywords;
 mod kinds;

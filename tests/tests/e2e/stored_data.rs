@@ -149,6 +149,24 @@ fn a_data_directory_of_format_4_opens_whole() {
     same_silences_and_status_page(&said(4), &opens_whole(4).cli());
 }
 
+#[test]
+fn data_from_before_projects_belongs_to_default() {
+    let mut up = Up::start_in(unpacked(4), &Options::new());
+    up.cli().ok(&["project", "add", "acme"]);
+    up.stop();
+    up.start_again(&Options::new());
+    let cli = up.cli();
+    same_settings(&said(4), &cli);
+    for list in ["monitor", "heartbeat", "channel", "incident", "token"] {
+        assert_ne!(cli.rows(&[list, "list"]).len(), 0, "{list}");
+        assert_eq!(
+            cli.rows(&["--project", "acme", list, "list"]).len(),
+            0,
+            "{list}"
+        );
+    }
+}
+
 #[track_caller]
 fn agent_tokens_of_format_5_admit_any_name(up: &Up) {
     let said = said(5);
