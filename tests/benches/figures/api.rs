@@ -56,13 +56,24 @@ pub(crate) async fn add_monitors(
     token: &str,
     specs: impl Iterator<Item = (String, v1::MonitorSpec)>,
 ) {
-    let calls = specs.map(|(name, spec)| {
+    let in_default = specs.map(|(name, spec)| (String::new(), name, spec));
+    add_monitors_to_projects(channel, token, in_default).await;
+}
+
+/// Saves monitors, each with a project, a name and a specification.
+pub(crate) async fn add_monitors_to_projects(
+    channel: Channel,
+    token: &str,
+    specs: impl Iterator<Item = (String, String, v1::MonitorSpec)>,
+) {
+    let calls = specs.map(|(project, name, spec)| {
         let monitor = v1::Monitor {
             name,
             spec: Some(spec),
             ..Default::default()
         };
         let ask = v1::CreateMonitorRequest {
+            project,
             monitor: Some(monitor),
             ..Default::default()
         };

@@ -13,8 +13,11 @@ mod decisions;
 mod first;
 mod heartbeats;
 mod pages;
+mod projects;
 mod rest;
 mod results;
+mod sign_in;
+mod site;
 mod status_page;
 mod storms;
 mod summaries;
@@ -29,7 +32,7 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 13] = [
+    let figures: [(&str, fn()); 15] = [
         ("first", first::print),
         ("alerts", alerts::print),
         ("storms", storms::print),
@@ -42,6 +45,8 @@ fn main() {
         ("status", status_page::print),
         ("rest", rest::print),
         ("cluster", cluster::print),
+        ("projects", projects::print),
+        ("sign-in", sign_in::print),
         ("system", system::print),
     ];
     for (name, print) in figures {
