@@ -11,6 +11,8 @@ use crate::name::{REGION_MAX, Region};
 use crate::problem::InvalidWord;
 use crate::time::Time;
 
+pub mod quota;
+
 /// The name of the project that always exists. Its admins operate the installation.
 pub const DEFAULT_PROJECT: &str = "default";
 

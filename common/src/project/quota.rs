@@ -21,20 +21,28 @@ const RAISE_LIMIT: &str = "ask an operator to raise the limit";
 pub enum Resource {
     /// Monitors and heartbeats together, including paused ones.
     Monitors,
+    /// Status pages.
     StatusPages,
+    /// Channels, including disabled ones.
     Channels,
+    /// Routes.
     Routes,
     /// Silences and maintenance windows that have not ended.
     Silences,
+    /// API tokens that are neither revoked nor expired.
     ApiTokens,
+    /// Agent tokens that are neither revoked nor expired.
     AgentTokens,
+    /// The project's own regions.
     Regions,
+    /// Agents that are not revoked, whether or not they are connected.
     Agents,
     /// Members and pending invitations together.
     Members,
 }
 
 impl Resource {
+    /// All types, in display order.
     pub const ALL: [Self; 10] = [
         Self::Monitors,
         Self::StatusPages,
@@ -88,7 +96,14 @@ impl Resource {
         match self {
             Self::Monitors => limits.monitors,
             Self::StatusPages => limits.status_pages,
-            _ => limits.others,
+            Self::Channels
+            | Self::Routes
+            | Self::Silences
+            | Self::ApiTokens
+            | Self::AgentTokens
+            | Self::Regions
+            | Self::Agents
+            | Self::Members => limits.others,
         }
     }
 
@@ -112,6 +127,7 @@ impl Resource {
 /// How much of a limit is in use.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Quota {
+    /// The number that counts toward the limit.
     pub used: u32,
     /// `None` means no limit.
     pub limit: Option<u32>,
@@ -135,6 +151,7 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// The quota of one type of resource.
     #[must_use]
     pub fn of(&self, resource: Resource) -> Quota {
         let found = self.resources.iter().find(|(one, _)| *one == resource);
@@ -153,20 +170,15 @@ pub struct QuotaExceeded {
 }
 
 /// The number of emails that a project sent on one UTC day. Each recipient counts as one email.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct EmailCount {
     /// The start of the day.
     pub day: Time,
+    /// Includes emails that are being sent.
     pub sent: u32,
 }
 
 impl EmailCount {
-    /// The count of a project that has never sent an email.
-    pub const NONE: Self = Self {
-        day: Time::EPOCH,
-        sent: 0,
-    };
-
     /// The number of emails sent on the day of `now`.
     #[must_use]
     pub fn today(self, now: Time) -> u32 {
@@ -201,10 +213,12 @@ impl Project {
             return Ok(());
         };
         let (noun, free_up) = resource.wording();
-        let including = match resource {
-            Resource::Monitors => ", including heartbeats",
-            Resource::Members => ", including invitations",
-            _ => "",
+        let including = if resource == Resource::Monitors {
+            ", including heartbeats"
+        } else if resource == Resource::Members {
+            ", including invitations"
+        } else {
+            ""
         };
         let is_custom = resource == Resource::Monitors && self.overrides.monitors.is_some();
         Err(QuotaExceeded {

@@ -93,7 +93,8 @@ pub(crate) fn validate_from(
     spec: &v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> Result<()> {
-    ctx.check_draft(&draft(ctx, name, spec, source)?)?;
+    let draft = draft(ctx, name, spec, source)?;
+    validate(ctx, &draft, source.map(|source| &source.spec))?;
     Ok(())
 }
 
@@ -133,7 +134,7 @@ pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequ
         return Ok(());
     }
     let edited = edited_draft(ctx, &stored.spec, &given, &mask);
-    let valid = edited.and_then(|(draft, _)| ctx.check_draft(&draft));
+    let valid = edited.and_then(|(draft, _)| validate(ctx, &draft, Some(&stored.spec)));
     error::combine_problems(
         names::in_use(ctx, Object::Monitor, &given.name, &request.r#ref),
         valid,
@@ -179,7 +180,12 @@ pub(crate) fn check_from(
     let target = match error::required(request.target, "target")? {
         Target::Ref(reference) => CheckTarget::Monitor(reference),
         Target::Spec(spec) => {
-            CheckTarget::Inline(Box::new(draft(ctx, INLINE_CHECK_NAME, &spec, source)?))
+            let mut draft = draft(ctx, INLINE_CHECK_NAME, &spec, source)?;
+            // The interval limits the timeout.
+            draft.every = draft
+                .every
+                .or(Some(ctx.project_settings().default_interval()));
+            CheckTarget::Inline(Box::new(draft))
         }
     };
     ctx.admit_on_demand()?;
@@ -191,6 +197,16 @@ pub(crate) async fn state(ctx: &Viewer, request: v1::GetStateRequest) -> Result<
     let monitor = find(ctx, &request.r#ref)?;
     let view = ctx.view(monitor.id).await?;
     Ok(state_to_wire(monitor.id, &monitor.spec, &view))
+}
+
+/// Validates a draft, including the project's minimum interval.
+fn validate(
+    ctx: &Editor,
+    draft: &MonitorDraft,
+    stored: Option<&MonitorSpec>,
+) -> Result<MonitorSpec, Problems> {
+    let project = ctx.project_settings();
+    project.check_monitor(draft, stored, |draft| ctx.check_draft(draft))
 }
 
 /// Converts a complete monitor. Not even an admin may send the secrets of `source` to another
@@ -209,7 +225,7 @@ fn draft(
     }
     // Otherwise the engine validates the draft, including the address policy.
     if !problems.is_empty() {
-        error::combine_problems(problems, ctx.check_draft(&draft))?;
+        error::combine_problems(problems, validate(ctx, &draft, source))?;
     }
     Ok(draft)
 }
@@ -232,7 +248,10 @@ fn edited_draft(
         problems.extend(moved.problems());
     }
     if !problems.is_empty() {
-        return Err(error::merge_problems(problems, ctx.check_draft(&draft)));
+        return Err(error::merge_problems(
+            problems,
+            validate(ctx, &draft, Some(stored)),
+        ));
     }
     Ok((draft, moved))
 }

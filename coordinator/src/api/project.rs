@@ -8,6 +8,7 @@ use vigilmon_common::duration;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::monitor::draft::{INTERVAL_MAX, INTERVAL_MIN};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::project::quota::Resource;
 use vigilmon_common::project::{Overrides, Plan, Project, ProjectName};
 use vigilmon_common::redact::reject_token;
 use vigilmon_proto::convert::timestamp;
@@ -205,21 +206,26 @@ fn to_wire(ctx: &Viewer) -> v1::Project {
         ("max_mails", overrides.mails.is_some()),
     ]);
     let seconds = |interval: Duration| u32::try_from(interval.as_secs()).unwrap_or(u32::MAX);
-    let monitors = {
-        let directory = ctx.directory();
-        let count = directory.monitors().count() + directory.heartbeats().count();
-        u32::try_from(count).unwrap_or(u32::MAX)
-    };
+    let usage = ctx.usage();
+    let resources = usage.resources.iter();
+    let quotas = resources
+        .map(|(resource, quota)| (resource.as_str(), *quota))
+        .chain(usage.emails.map(|quota| ("emails_today", quota)));
+    let quotas = quotas.map(|(resource, quota)| v1::ResourceUsage {
+        resource: resource.to_owned(),
+        used: quota.used,
+        limit: quota.limit,
+    });
     v1::Project {
         name: project.name.to_string(),
         plan: plan.into(),
         trusted: project.trusted,
-        monitors,
+        monitors: usage.of(Resource::Monitors).used,
         max_monitors: limits.monitors,
         min_every_seconds: limits.min_every.map(seconds),
         max_mails: limits.mails,
         overrides: overridden.map(str::to_owned).collect(),
-        usage: Vec::new(),
+        usage: quotas.collect(),
         create_time: (!project.id.is_default()).then(|| timestamp(project.created_at)),
     }
 }

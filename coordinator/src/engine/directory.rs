@@ -18,6 +18,7 @@ use vigilmon_common::notify::channel::{Channel, Route, check_fallback};
 use vigilmon_common::notify::route::RouteNames;
 use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::references::{self, Edit, Referrers, Updates};
 use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
@@ -28,6 +29,7 @@ use vigilmon_common::time::Time;
 mod heartbeats;
 mod index;
 mod load;
+mod quota;
 mod status_pages;
 
 pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
@@ -103,6 +105,7 @@ pub struct Directory {
     agents: BTreeMap<AgentId, AgentView>,
     agent_tokens: HashMap<[u8; 32], AgentTokenRecord>,
     api_tokens: HashMap<[u8; 32], ApiTokenRecord>,
+    emails: EmailCount,
 }
 
 impl Directory {

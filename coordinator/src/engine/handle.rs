@@ -23,6 +23,7 @@ mod observe;
 mod past;
 mod projects;
 mod provision;
+mod quota;
 mod status_pages;
 mod uptime;
 

@@ -4,9 +4,12 @@ use async_trait::async_trait;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::notify::{silenced, warnings};
+use vigilmon_common::time::Time;
 
+use super::command::CommandError;
 use super::context::Notifier;
 use super::directory::Key;
 use super::fleet;
@@ -65,6 +68,23 @@ impl Channels for Handle {
         };
         members.retain(|address| project.is_member(address));
         Some(Untrusted { members })
+    }
+
+    async fn reserve_emails(&self, channel: &Channel, emails: u32) -> Result<Time, Failure> {
+        let project = self.in_project_of(channel.project);
+        let reserved = Handle::reserve_emails(&project, emails).await;
+        reserved.map_err(|error| match error {
+            // Not retried, so that the fallback channel is notified immediately.
+            CommandError::Refused { message, hint } => {
+                Failure::new(FailureKind::Permanent, format!("{message}; {hint}"))
+            }
+            error => Failure::transient(error.to_string()),
+        })
+    }
+
+    async fn refund_emails(&self, channel: &Channel, emails: u32, reserved_at: Time) {
+        let project = self.in_project_of(channel.project);
+        Handle::refund_emails(&project, emails, reserved_at).await;
     }
 
     fn next_row(&self) -> u64 {

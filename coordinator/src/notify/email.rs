@@ -208,6 +208,11 @@ impl Outcome {
     }
 }
 
+/// The number of recipients to whom a row goes.
+pub(super) fn recipient_count(to: &[String], recipients: &Recipients) -> usize {
+    receivers(to, recipients).map_or(0, |receivers| receivers.len())
+}
+
 /// Those of a channel's receivers to whom a row goes.
 fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, String> {
     let mut receivers = Vec::new();

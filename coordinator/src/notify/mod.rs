@@ -14,6 +14,7 @@ mod email;
 mod mailbox;
 mod outbox;
 mod post;
+mod quota;
 mod record;
 #[cfg(test)]
 mod testkit;

@@ -28,6 +28,7 @@ use vigilmon_runtime::random;
 use super::attempt::{Attempt, Senders, Untrusted};
 use super::mailbox::{Event, Mailbox, Waiting};
 use super::outbox::Outbox;
+use super::quota::within_email_limit;
 use super::record::{records, subject};
 use crate::metrics::Metrics;
 use crate::store::postgres::Lease;
@@ -61,6 +62,15 @@ pub trait Channels: Send + Sync {
     fn untrusted(&self, _channel: &Channel) -> Option<Untrusted> {
         None
     }
+
+    /// Counts emails toward the daily limit of the channel's project, and returns the time at which
+    /// they were counted. By default, there is no limit.
+    async fn reserve_emails(&self, _channel: &Channel, _emails: u32) -> Result<Time, Failure> {
+        Ok(Time::EPOCH)
+    }
+
+    /// Returns emails that were reserved but not sent to the quota.
+    async fn refund_emails(&self, _channel: &Channel, _emails: u32, _reserved_at: Time) {}
 
     /// A number for a new row.
     fn next_row(&self) -> u64;
@@ -426,7 +436,8 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
                     .then(|| shared.channels.down_in_project_of(&channel))
                     .flatten(),
             };
-            let mut met = shared.senders.send(&channel, &attempt, at).await;
+            let send = Box::pin(shared.senders.send(&channel, &attempt, at));
+            let mut met = within_email_limit(&*shared.channels, &channel, &attempt, send).await;
             if is_digest {
                 met.detail = format!(
                     "{} (in a digest of {} notifications)",

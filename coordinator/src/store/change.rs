@@ -14,6 +14,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::project::Project;
+use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
@@ -102,8 +103,9 @@ pub enum Change {
     PutPingKey(PingKeyRecord),
     RemovePingKey(ProjectId),
     PutProject(Project),
-    /// Removes only the project's own record.
+    /// Removes only the project's own record and its email count.
     RemoveProject(ProjectId),
+    PutEmailCount(ProjectId, EmailCount),
     /// The store begins a new life.
     SetEpoch(Epoch),
     /// Something for the history, committed with what it is about.
@@ -159,6 +161,8 @@ pub struct State {
     pub project_ping_keys: BTreeMap<ProjectId, PingKeyRecord>,
     /// All projects except `default`.
     pub projects: BTreeMap<ProjectId, Project>,
+    /// The emails that each project sent on the last day on which it sent any.
+    pub email_counts: BTreeMap<ProjectId, EmailCount>,
     /// Incidents, open and closed.
     pub incidents: BTreeMap<IncidentId, Incident>,
     /// Outbox rows.
@@ -202,6 +206,7 @@ impl State {
             ping_key: None,
             project_ping_keys: BTreeMap::new(),
             projects: BTreeMap::new(),
+            email_counts: BTreeMap::new(),
             incidents: BTreeMap::new(),
             rows: BTreeMap::new(),
             channels: BTreeMap::new(),

@@ -34,7 +34,15 @@ pub(crate) fn print() {
     let _operator = Visitor::set_up(&up, "operator@example.com");
     let receiver = Receiver::start();
     let (hook, secret) = (receiver.url(HOOK), receiver::SECRET);
-    let add = ["channel", "add", HOOK, "--webhook", &hook, "--secret", secret];
+    let add = [
+        "channel",
+        "add",
+        HOOK,
+        "--webhook",
+        &hook,
+        "--secret",
+        secret,
+    ];
     up.cli().ok(&add);
     let [quiet_jobs, burst_jobs] = ["quiet", "burst"].map(|prefix| jobs(&up, prefix, alerts));
 

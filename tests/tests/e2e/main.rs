@@ -49,6 +49,7 @@ mod promises;
 mod provisioning;
 mod public_pages;
 mod quick_start;
+mod quotas;
 mod references;
 mod region_changes;
 mod regions;

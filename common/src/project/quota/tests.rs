@@ -124,7 +124,9 @@ fn emails_are_counted_per_utc_day() {
     let free = project(Plan::Free);
     let late = Time::parse_rfc3339("2027-03-01T23:59:59Z").unwrap();
     let next_day = late + Duration::from_secs(1);
-    let count = free.reserve_emails(EmailCount::NONE, 48, late).unwrap();
+    let count = free
+        .reserve_emails(EmailCount::default(), 48, late)
+        .unwrap();
 
     let error = free.reserve_emails(count, 3, late).unwrap_err();
     assert!(error.message.contains("2 left of its limit of 50 emails"));

@@ -16,6 +16,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::project::quota::Usage;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
@@ -66,6 +67,7 @@ impl Viewer {
         pub(crate) fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
         pub(crate) fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
         pub(crate) fn open_stream() -> Result<StreamPermit, Throttled>;
+        pub(crate) fn usage() -> Usage;
         pub(crate) fn changes() -> watch::Receiver<u64>;
         pub(in crate::api) fn incident(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) fn watched(reference: &str) -> Option<Watched>;

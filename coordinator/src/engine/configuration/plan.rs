@@ -14,6 +14,7 @@ use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::project::Project;
 use vigilmon_common::references::{Edit, Referrers, Updates, existing};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
@@ -113,6 +114,10 @@ pub(crate) struct PlanInput<'a> {
     pub(crate) public_url: &'a str,
     /// Makes the token of a new heartbeat.
     pub(crate) new_token: &'a dyn Fn() -> PingToken,
+    /// The project, for its minimum interval.
+    pub(crate) project: &'a Project,
+    /// Lists the quotas that a plan would exceed.
+    pub(crate) quota_problems: &'a dyn Fn(&Plan) -> Problems,
 }
 
 /// Makes the plan, or says everything that is wrong, by `list[index].field`; `noted` was found
@@ -138,6 +143,9 @@ pub(crate) fn plan(
     planner.status_pages(&wanted.status_pages, &watched);
     planner.silences(wanted, &channels, &watched);
     planner.follow_removals();
+    planner
+        .problems
+        .extend((input.quota_problems)(&planner.out));
     planner.problems.or(planner.out)
 }
 

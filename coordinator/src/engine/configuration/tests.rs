@@ -69,6 +69,8 @@ fn planned(
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
         new_token: &new_token,
+        project: &vigilmon_common::project::Project::default_project(),
+        quota_problems: &|_| vigilmon_common::problem::Problems::none(),
     };
     plan(&input, wanted, vigilmon_common::problem::Problems::none())
 }
@@ -191,6 +193,8 @@ fn what_is_wrong_still_counts_as_there() {
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
         new_token: &new_token,
+        project: &vigilmon_common::project::Project::default_project(),
+        quota_problems: &|_| vigilmon_common::problem::Problems::none(),
     };
     let said = fields(plan(&input, &wanted, noted));
     assert_eq!(said, ["channels[0].webhook.url", "monitors[0].every"]);

@@ -60,6 +60,11 @@ impl Directory {
                 directory.put_api_token(token.clone());
             }
         }
+        for (project, count) in &state.email_counts {
+            if let Some(directory) = all.get_mut(project) {
+                directory.set_emails(*count);
+            }
+        }
         let shared = all[&ProjectId::DEFAULT].regions_to_share();
         for (_, directory) in all.iter_mut().filter(|(id, _)| !id.is_default()) {
             directory.set_shared_regions(Arc::clone(&shared));

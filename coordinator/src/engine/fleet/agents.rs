@@ -49,6 +49,10 @@ impl ProjectFleet<'_> {
             }
             .into());
         }
+        if former.is_none() {
+            self.check_quotas(&[Change::PutAgent(self.record(&arrival, None, now))])?;
+            self.remove_surplus().await?;
+        }
         self.assignments.connect(agent, &arrival.region, now);
         let can_else = self
             .assignments

@@ -119,7 +119,7 @@ impl ProjectFleet<'_> {
         ];
         self.commit(changes).await?;
         self.directory.write().put_api_token(record.clone());
-        Ok(())
+        self.remove_surplus().await
     }
 
     pub(super) fn free_label(&self, label: &str, now: Time) -> Result<(), CommandError> {

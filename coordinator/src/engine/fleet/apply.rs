@@ -40,13 +40,14 @@ impl ProjectFleet<'_> {
         {
             save.now.created_by.clone_from(&by.name);
         }
+        let mut changes = plan_changes(by, &plan, self.context.clock.now());
+        self.check_quotas(&changes)?;
         self.close_all(&plan.gone).await?;
         let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
         let now = self.context.clock.now();
         let gone: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
         let saved = plan.monitors.iter().map(|save| &*save.now);
         let mut reassigned = self.assignments.reassign(saved, &gone, now);
-        let mut changes = changes(by, &plan, now);
         changes.append(&mut reassigned.changes);
         self.commit(changes).await?;
         for save in &plan.heartbeats {
@@ -149,7 +150,7 @@ impl ProjectFleet<'_> {
 }
 
 /// What is committed: each object with its audit entry.
-fn changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
+pub(crate) fn plan_changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
     let mut changes = Vec::new();
     let detail = plan.audit_detail.as_deref().unwrap_or("apply");
     let mut enter = |change: Change, kind: &str, what: &str, id: String, name: &str| {

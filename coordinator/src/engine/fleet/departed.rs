@@ -11,7 +11,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
 use super::{Failure, ProjectFleet};
-use crate::engine::directory::{AgentView, Directory};
+use crate::engine::directory::AgentView;
 use crate::engine::owner::ShardMessage;
 use crate::store::Change;
 
@@ -35,6 +35,11 @@ impl ProjectFleet<'_> {
 
     pub(super) async fn remove_departed(&mut self, now: Time) -> Result<(), Failure> {
         let departed = self.departed(now);
+        self.remove_agents(departed).await
+    }
+
+    /// Removes agents that have no session and no monitors.
+    pub(super) async fn remove_agents(&mut self, departed: Vec<AgentId>) -> Result<(), Failure> {
         if departed.is_empty() {
             return Ok(());
         }
@@ -66,15 +71,9 @@ impl ProjectFleet<'_> {
         agents
             .filter(|view| view.session.is_none() && now.since(view.since) >= REMOVE_AFTER)
             .filter(|view| served.contains(&view.record.region))
-            .filter(|view| !enforces_revocation(view, &directory))
+            .filter(|view| !directory.enforces_revocation(view))
             .map(|view| view.record.id)
             .filter(|&id| self.assignments.count(id) == 0 && !self.assignments.is_awaited(id, now))
             .collect()
     }
-}
-
-/// Whether the agent's record is all that keeps it out: it was revoked, but its token was not.
-fn enforces_revocation(view: &AgentView, directory: &Directory) -> bool {
-    let token = directory.agent_token_by_id(view.record.token);
-    view.record.revoked_at.is_some() && token.is_some_and(|token| token.revoked_at.is_none())
 }

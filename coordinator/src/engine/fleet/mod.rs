@@ -46,6 +46,7 @@ mod project_removal;
 mod projects;
 mod provision;
 mod quarantine;
+mod quota;
 mod references;
 mod regions;
 mod routes;
@@ -57,6 +58,7 @@ mod tokens;
 mod unjudged;
 
 pub use api_tokens::NewApiToken;
+pub(crate) use apply::plan_changes;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
 pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};
 
@@ -255,7 +257,8 @@ pub(crate) struct ProjectFleet<'a> {
 }
 
 impl ProjectFleet<'_> {
-    /// Commits changes, with their audit entries in this project's log.
+    /// Commits changes, with their audit entries in this project's log. Rejects changes that would
+    /// exceed a quota.
     async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
         debug_assert!(
             changes
@@ -263,6 +266,7 @@ impl ProjectFleet<'_> {
                 .filter_map(Change::resource_owner)
                 .all(|owner| owner == self.project.id)
         );
+        self.check_quotas(&changes)?;
         audit::assign(&mut changes, self.project.id);
         self.fleet.commit(changes).await
     }

@@ -30,7 +30,8 @@ impl ProjectFleet<'_> {
         draft: MonitorDraft,
         paused: bool,
     ) -> Result<Arc<Monitor>, Failure> {
-        let spec = self.check(&draft)?;
+        let project = self.project.settings();
+        let spec = project.check_monitor(&draft, None, |draft| self.check(draft))?;
         self.refuse_taken(&spec.name, None)?;
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
@@ -54,7 +55,9 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let mut monitor = former.saved_again(now);
         if let Some(edit) = edit {
-            monitor.spec = self.check(&edit(&former.spec)?)?;
+            let (project, draft) = (self.project.settings(), edit(&former.spec)?);
+            monitor.spec =
+                project.check_monitor(&draft, Some(&former.spec), |draft| self.check(draft))?;
             self.refuse_taken(&monitor.spec.name, Some(former.id))?;
         }
         monitor.paused = paused.unwrap_or(former.paused);
@@ -126,9 +129,10 @@ impl ProjectFleet<'_> {
         former: Option<&Monitor>,
         now: Time,
     ) -> Result<Arc<Monitor>, Failure> {
+        let mut changes = vec![Change::PutMonitor(Box::new(monitor.clone()))];
+        self.check_quotas(&changes)?;
         let reassigned = self.assignments.reassign([&monitor], &[], now);
         let object = format!("monitor {}", monitor.id);
-        let mut changes = vec![Change::PutMonitor(Box::new(monitor.clone()))];
         let name = monitor.spec.name.as_str();
         changes.extend(
             actions

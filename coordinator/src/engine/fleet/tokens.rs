@@ -49,6 +49,7 @@ impl ProjectFleet<'_> {
         by: &Actor,
         record: &AgentTokenRecord,
     ) -> Result<(), Failure> {
+        self.check_quotas(&[Change::PutAgentToken(record.clone())])?;
         self.add_region(by, record.region.clone()).await?;
         let now = self.context.clock.now();
         let object = format!("agent_token {}", record.id);
@@ -69,7 +70,7 @@ impl ProjectFleet<'_> {
         ];
         self.commit(changes).await?;
         self.directory.write().put_agent_token(record.clone());
-        Ok(())
+        self.remove_surplus().await
     }
 
     pub(crate) async fn revoke_agent_token(

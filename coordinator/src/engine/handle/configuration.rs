@@ -198,6 +198,8 @@ impl Handle {
             now: self.context.clock.now(),
             public_url: without_project(&routing.public_url, self.project.id),
             new_token,
+            project: &self.project.settings(),
+            quota_problems: &|plan| self.quota_problems(plan),
         };
         let plan = plan(&input, wanted, noted)?;
         let mut taken = Problems::none();

@@ -8,8 +8,10 @@ use std::collections::BTreeSet;
 
 use askama::Template;
 use askama::filters::HtmlSafe;
+use vigilmon_common::duration;
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::project::Project;
 use vigilmon_common::redact::is_secret_header;
 use vigilmon_common::scalar;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
@@ -150,6 +152,23 @@ struct Choice {
 }
 
 impl Fields {
+    /// Shows the project's default and minimum at the field for the check interval, if there is one.
+    pub(super) fn show_minimum_interval(&mut self, layout: &Layout, project: &Project) {
+        let Some(minimum) = project.limits().min_every else {
+            return;
+        };
+        for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
+            let look = layout.look(&field.name);
+            if look.is_some_and(|look| look.values == Values::CheckInterval) {
+                field.like = duration::format(project.default_interval());
+                field.hint += &format!(
+                    " The minimum in this project is {}.",
+                    duration::format(minimum)
+                );
+            }
+        }
+    }
+
     /// Puts the cursor into the first field.
     pub(super) fn begin(&mut self) {
         let mut fields = self.groups.iter_mut().flat_map(|group| &mut group.fields);

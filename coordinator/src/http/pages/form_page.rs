@@ -172,13 +172,15 @@ impl<M: Default + 'static> Asking<'_, M> {
                 (format!("Edit {}", stored.name), &stored.form, Vec::new())
             }
         };
+        let mut fields = self.form.fields(given, &self.lists(), problems);
+        fields.show_minimum_interval(self.form.layout, &self.ctx.project_settings());
         FormPage {
             frame: Frame::new(self.pages, self.ctx, self.here, &heading),
             above,
             kinds,
             action: action.clone(),
             hidden,
-            fields: self.form.fields(given, &self.lists(), problems),
+            fields,
             refused: !problems.is_empty(),
             over: Vec::new(),
             can_try: self.can_try,

@@ -112,6 +112,7 @@ fn puts(state: State) -> Vec<Change> {
         ping_key,
         project_ping_keys,
         projects,
+        email_counts,
         incidents,
         rows,
         channels,
@@ -134,6 +135,8 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(ping_key.map(Change::PutPingKey));
     puts.extend(project_ping_keys.into_values().map(Change::PutPingKey));
     puts.extend(projects.into_values().map(Change::PutProject));
+    let email_counts = email_counts.into_iter();
+    puts.extend(email_counts.map(|(id, count)| Change::PutEmailCount(id, count)));
     let monitors = monitors.into_values();
     puts.extend(monitors.map(|m| Change::PutMonitor(Box::new(m))));
     let durables = durables.into_iter();
@@ -218,7 +221,11 @@ impl Inner {
             Change::RemovePingKey(ProjectId::DEFAULT) => state.ping_key = None,
             Change::RemovePingKey(id) => drop(state.project_ping_keys.remove(&id)),
             Change::PutProject(project) => drop(state.projects.insert(project.id, project)),
-            Change::RemoveProject(id) => drop(state.projects.remove(&id)),
+            Change::RemoveProject(id) => {
+                state.projects.remove(&id);
+                state.email_counts.remove(&id);
+            }
+            Change::PutEmailCount(id, count) => drop(state.email_counts.insert(id, count)),
             Change::SetEpoch(epoch) => state.epoch = epoch,
             Change::Record(record) => drop(self.pending.insert(place, record)),
             Change::Settled(id) => drop(self.pending.remove(&id)),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::project::{Overrides, Project, ProjectName};
 
 use super::{Invalid, Stored, id, pb, raw, time, word};
@@ -39,6 +40,25 @@ impl Stored for Project {
             trusted: m.trusted,
             created_at: time(m.created_ms),
         })
+    }
+}
+
+impl Stored for (ProjectId, EmailCount) {
+    type Message = pb::EmailCount;
+    const NAME: &'static str = "email count";
+
+    fn to_message(&self) -> pb::EmailCount {
+        let (project, count) = self;
+        pb::EmailCount {
+            project: field(*project),
+            day_ms: count.day.as_millis(),
+            sent: count.sent,
+        }
+    }
+
+    fn from_message(m: pb::EmailCount) -> Result<Self, Invalid> {
+        let (day, sent) = (time(m.day_ms), m.sent);
+        Ok((read(&m.project)?, EmailCount { day, sent }))
     }
 }
 

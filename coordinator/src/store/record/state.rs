@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
+use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::time::Time;
 
 use super::{
@@ -84,6 +85,8 @@ const PINGED: &[u8] = b"pinged";
 const ALIVE: &[u8] = b"alive";
 const PING_KEY: &[u8] = b"ping-key";
 const REVISION: &[u8] = b"revision";
+/// Followed by the project's ID.
+const EMAILS: &[u8] = b"emails/";
 
 fn key(shard: u8, table: Table, id: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(6 + id.len());
@@ -218,7 +221,11 @@ impl Writes {
             Change::PutPingKey(key) => self.put(ping_key_of(key.project), &key),
             Change::RemovePingKey(project) => self.remove(ping_key_of(project)),
             Change::PutProject(p) => self.put(fleet(Table::Project, p.id.as_bytes()), &p),
-            Change::RemoveProject(id) => self.remove(fleet(Table::Project, id.as_bytes())),
+            Change::RemoveProject(id) => {
+                self.remove(fleet(Table::Project, id.as_bytes()));
+                self.remove(emails_key(id));
+            }
+            Change::PutEmailCount(id, count) => self.put(emails_key(id), &(id, count)),
             Change::SetEpoch(epoch) => self.mark(EPOCH, epoch_value(epoch)),
             Change::Record(record) => self.pending.push((place, encode(&record))),
             Change::Settled(id) => self.remove(pending_key(id)),
@@ -254,6 +261,13 @@ fn ping_key_of(project: ProjectId) -> Vec<u8> {
         true => fleet(Table::Mark, PING_KEY),
         false => fleet(Table::PingKey, project.as_bytes()),
     }
+}
+
+fn emails_key(project: ProjectId) -> Vec<u8> {
+    fleet(
+        Table::Mark,
+        &[EMAILS, project.as_bytes().as_slice()].concat(),
+    )
 }
 
 fn post_key(page: StatusPageId, number: u64) -> Vec<u8> {
@@ -498,6 +512,11 @@ fn mark(state: &mut State, name: &[u8], value: &[u8]) -> Result<(), StoreError> 
             state.put_ping_key(key);
         }
         REVISION => state.revision = read_number(value)?,
+        _ if name.starts_with(EMAILS) => {
+            let (project, count): (ProjectId, EmailCount) =
+                decode(value).map_err(|e| unreadable("email count", &e))?;
+            state.email_counts.insert(project, count);
+        }
         _ => return Err(unreadable("mark", &Invalid::new("its name is unknown"))),
     }
     Ok(())

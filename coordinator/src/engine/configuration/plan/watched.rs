@@ -80,7 +80,13 @@ impl Planner<'_> {
                 addresses: self.input.addresses.of(draft),
                 ..*known
             };
-            match draft.check(&known) {
+            let name = draft
+                .name
+                .as_deref()
+                .and_then(|name| Name::parse(name).ok());
+            let stored = name.and_then(|name| existing.get(&name)).map(|it| &it.spec);
+            let project = self.input.project;
+            match project.check_monitor(draft, stored, |draft| draft.check(&known)) {
                 Ok(spec) => self.save_monitor(existing.get(&spec.name), spec),
                 Err(below) => self.note_below(&at, below),
             }

@@ -45,6 +45,8 @@ pub(crate) enum Values {
     /// Any text, with these suggestions.
     Suggested(&'static [&'static str]),
     TimeZones,
+    /// A monitor's interval, whose default and minimum depend on the project's plan.
+    CheckInterval,
     /// Not a key: radio buttons that select which fields are shown.
     Cases,
 }
@@ -91,6 +93,11 @@ impl Look {
 
     pub(crate) const fn suggest(mut self, values: &'static [&'static str]) -> Self {
         self.values = Values::Suggested(values);
+        self
+    }
+
+    pub(crate) const fn check_interval(mut self) -> Self {
+        self.values = Values::CheckInterval;
         self
     }
 

@@ -111,7 +111,7 @@ macro_rules! target {
                 look("name", "Name").like("my-server").hint(""),
                 $($target,)*
                 look("every", "Interval")
-                    .like("30s")
+                    .like("30s").check_interval()
                     .hint("Time between checks in each region."),
                 look("severity", "Severity").hint("Severity of this monitor's incidents."),
             ],
@@ -282,6 +282,7 @@ static HTTP: Layout = Layout {
                     .hint(""),
                 look("every", "Interval")
                     .like("30s")
+                    .check_interval()
                     .hint("Time between checks in each region."),
                 look("severity", "Severity").hint("Severity of this monitor's incidents."),
             ],
@@ -311,6 +312,7 @@ pub(super) static KEYWORD: Layout = Layout {
                     .hint("One assertion per line. Whitespace in the body is ignored."),
                 look("every", "Interval")
                     .like("30s")
+                    .check_interval()
                     .hint("Time between checks in each region."),
                 look("severity", "Severity").hint("Severity of this monitor's incidents."),
             ],

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::heartbeat;
-use vigilmon_common::id::Epoch;
+use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::project::quota::EmailCount;
 
 use super::super::bed::Bed;
 use super::super::samples::{self, EPOCH};
@@ -14,6 +15,7 @@ on_every_engine! {
     a_new_store_is_empty_and_has_its_epoch
     what_was_put_is_there_until_it_is_removed
     a_commit_is_whole_and_its_last_word_holds
+    an_email_count_is_removed_with_its_project
     commits_are_numbered_over_reopens
     many_commits_at_once_are_all_there
     a_large_record_grows_and_shrinks
@@ -131,6 +133,20 @@ async fn a_commit_is_whole_and_its_last_word_holds(bed: &mut Bed) {
     bed.reopen().await;
     let rows = bed.state().await.rows;
     assert_eq!(rows.into_values().collect::<Vec<_>>(), [second]);
+}
+
+async fn an_email_count_is_removed_with_its_project(bed: &mut Bed) {
+    let [kept, removed] = [1, 2].map(|n| ProjectId::from_bytes([n; 16]));
+    let count = EmailCount {
+        day: samples::DAY_START,
+        sent: 7,
+    };
+    let puts = [kept, removed].map(|id| Change::PutEmailCount(id, count));
+    bed.stores.state.commit(puts.into()).await.unwrap();
+    let removal = vec![Change::RemoveProject(removed)];
+    bed.stores.state.commit(removal).await.unwrap();
+    bed.reopen().await;
+    assert_eq!(bed.state().await.email_counts, [(kept, count)].into());
 }
 
 async fn commits_are_numbered_over_reopens(bed: &mut Bed) {
