@@ -1,5 +1,6 @@
 //! Vigilmon's coordinator: stores, engine, gRPC and HTTP servers, notifications.
 
+pub mod account_mail;
 mod api;
 pub mod app;
 pub mod arguments;

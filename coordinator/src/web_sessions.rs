@@ -1,12 +1,13 @@
 //! Who is signed in to the dashboard: sign-in links and sessions, shared by the servers.
 //!
 //! A session rests on a token of the API, by its digest: it ends when the token is revoked or
-//! expires, and may never do more than the token.
+//! expires, and may never do more than the token. The sessions of accounts are stored by the engine.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 use vigilmon_common::web_session::{self, Attempts, LinkRefused};
 use vigilmon_runtime::random;
@@ -20,6 +21,8 @@ use crate::token;
 pub struct Permissions {
     token: [u8; 32],
     role: Role,
+    /// The project that the session acts in. `None` means the token's.
+    project: Option<ProjectId>,
 }
 
 impl Permissions {
@@ -31,6 +34,15 @@ impl Permissions {
             token: token_digest,
             // Roles are sorted from the one that may do most.
             role: role.max(token.role),
+            project: None,
+        }
+    }
+
+    /// Treats the token as one of this project. The caller checks that the token can select it.
+    pub(crate) const fn in_project(self, project: ProjectId) -> Self {
+        Self {
+            project: Some(project),
+            ..self
         }
     }
 }
@@ -45,7 +57,8 @@ pub fn link_url(public_url: &str, secret: &str) -> String {
 /// Somebody who signed in, at one request.
 #[derive(Clone, Debug)]
 pub struct SignedIn {
-    /// The token that the session rests on.
+    /// The token that the session is tied to. If an operator created the session's link for another
+    /// project, `token.project` is that project.
     pub token: ApiTokenRecord,
     /// What they may do.
     pub role: Role,
@@ -124,7 +137,15 @@ impl WebSessions {
     pub fn user(&self, secret: &str, engine: &Handle, now: Time) -> Option<SignedIn> {
         let digest = token::digest(secret);
         let permissions = self.lock().web_sessions.request(&digest, now)?;
-        let Some(token) = engine.api_token_of(&permissions.token) else {
+        let token = engine
+            .api_token_of(&permissions.token)
+            .and_then(|mut token| {
+                if let Some(project) = permissions.project {
+                    token.project = engine.project_by_id(project)?.name.to_string();
+                }
+                Some(token)
+            });
+        let Some(token) = token else {
             self.lock().web_sessions.end(&digest);
             return None;
         };

@@ -20,6 +20,7 @@ use vigilmon_proto::v1::event_service_client::EventServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::incident_service_client::IncidentServiceClient;
+use vigilmon_proto::v1::member_service_client::MemberServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::project_service_client::ProjectServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
@@ -28,6 +29,7 @@ use vigilmon_proto::v1::sign_in_service_client::SignInServiceClient;
 use vigilmon_proto::v1::silence_service_client::SilenceServiceClient;
 use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
 use vigilmon_proto::v1::token_service_client::TokenServiceClient;
+use vigilmon_proto::v1::user_service_client::UserServiceClient;
 use vigilmon_runtime::tls::{NAME_REMEDY, PLAIN_REMEDY, is_plain, refused_name};
 
 use crate::context::Context;
@@ -93,6 +95,8 @@ services! {
     projects: ProjectServiceClient,
     fleet: FleetServiceClient,
     tokens: TokenServiceClient,
+    members: MemberServiceClient,
+    users: UserServiceClient,
     audit: AuditServiceClient,
     events: EventServiceClient,
     sign_in: SignInServiceClient,

@@ -9,28 +9,38 @@ use std::sync::Arc;
 
 use http::{HeaderMap, header};
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::project::{DEFAULT_PROJECT, Project};
+use vigilmon_common::account::Account;
+use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 
 use super::{Api, ApiError, Object, Result, not_found};
+use crate::account_mail::AccountMailer;
 use crate::engine::{Actor, Handle};
 use crate::store::{ApiTokenRecord, Role};
+use crate::token;
 use crate::web_sessions::SignedIn;
 
 mod admin;
+mod caller;
 mod editor;
 mod resources;
 mod viewer;
 
+use caller::{Caller, Grant};
 pub(crate) use resources::Resources;
 
 /// Creates contexts from credentials. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Gateway(Arc<Api>);
+pub(crate) struct Gateway(Arc<Api>, Option<AccountMailer>);
 
 impl Gateway {
     pub(crate) fn new(api: Api) -> Self {
-        Self(Arc::new(api))
+        let mailer = api.surroundings.smtp.clone().and_then(|smtp| {
+            AccountMailer::new(api.engine.clone(), smtp, Arc::clone(&api.public_url))
+                .inspect_err(|error| tracing::error!(%error, "cannot send account emails"))
+                .ok()
+        });
+        Self(Arc::new(api), mailer)
     }
 
     /// Authenticates the bearer token in the `Authorization` header.
@@ -51,13 +61,34 @@ impl Gateway {
         };
         let token = token.map_err(ApiError::Unauthenticated)?;
         let role = token.role;
-        self.viewer(SignedIn { token, role })
+        self.token_viewer(SignedIn { token, role })
     }
 
-    /// Authenticates a dashboard session.
+    /// Authenticates a dashboard session. An account starts in `default` if it is a member, and
+    /// otherwise in its first project. Without a project, it has no context.
     pub(crate) fn session(&self, secret: &str) -> Option<Viewer> {
-        let user = self.0.web_sessions.user(secret, &self.0.engine, self.now());
-        self.viewer(user?).ok()
+        let engine = &self.0.engine;
+        let Some(account) = self.account(secret) else {
+            let user = self.0.web_sessions.user(secret, engine, self.now());
+            return self.token_viewer(user?).ok();
+        };
+        let projects = engine.memberships(&account.email).into_iter();
+        let (home, _) = projects.min_by_key(|(project, _)| !project.id.is_default())?;
+        let caller = Caller::Account {
+            email: account.email.clone(),
+            session: token::digest(secret),
+        };
+        self.viewer(Arc::new(caller), engine.in_project_of(home.id))
+    }
+
+    /// The account of a dashboard session, even if it has no project.
+    pub(crate) fn account(&self, secret: &str) -> Option<Arc<Account>> {
+        self.0.engine.account_session(secret)
+    }
+
+    /// `None` if no SMTP server is configured.
+    pub(crate) const fn mailer(&self) -> Option<&AccountMailer> {
+        self.1.as_ref()
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -74,19 +105,25 @@ impl Gateway {
         self.0.stop.child_token()
     }
 
-    fn viewer(&self, user: SignedIn) -> Result<Viewer> {
+    fn token_viewer(&self, user: SignedIn) -> Result<Viewer> {
         let engine = self.0.engine.in_project(&user.token.project);
-        let engine = engine.ok_or(ApiError::Unauthenticated(
+        let viewer = engine.and_then(|engine| self.viewer(Arc::new(Caller::Token(user)), engine));
+        let viewer = viewer.ok_or(ApiError::Unauthenticated(
             "this token's project was removed",
         ))?;
-        let viewer = Viewer {
-            project: engine.project(),
-            engine: Arc::new(engine),
-            gateway: self.clone(),
-            user: Arc::new(user),
-        };
         viewer.require(RequiredRole::Viewer, None)?;
         Ok(viewer)
+    }
+
+    /// The caller's context in the engine's project, if the caller has a role there.
+    fn viewer(&self, caller: Arc<Caller>, engine: Handle) -> Option<Viewer> {
+        Some(Viewer {
+            gateway: self.clone(),
+            grant: caller.grant(&engine)?,
+            caller,
+            project: engine.project(),
+            engine: Arc::new(engine),
+        })
     }
 }
 
@@ -115,7 +152,9 @@ impl RequiredRole {
 #[derive(Clone)]
 pub(crate) struct Viewer {
     gateway: Gateway,
-    user: Arc<SignedIn>,
+    caller: Arc<Caller>,
+    /// The caller's access to the selected project when it was selected.
+    grant: Grant,
     /// Bound to the selected project.
     engine: Arc<Handle>,
     /// The selected project's settings when it was selected.
@@ -123,18 +162,25 @@ pub(crate) struct Viewer {
 }
 
 impl Viewer {
-    pub(crate) fn token(&self) -> &ApiTokenRecord {
-        &self.user.token
+    /// The caller's API token. `None` for an account.
+    pub(crate) fn token(&self) -> Option<&ApiTokenRecord> {
+        match &*self.caller {
+            Caller::Token(user) => Some(&user.token),
+            Caller::Account { .. } => None,
+        }
     }
 
     /// The caller's name in the audit log.
     pub(crate) fn name(&self) -> String {
-        self.user.name()
+        match &*self.caller {
+            Caller::Token(user) => user.name(),
+            Caller::Account { email, .. } => email.to_string(),
+        }
     }
 
-    /// The effective role. A session can have a lower role than its token.
-    pub(crate) fn role(&self) -> Role {
-        self.user.role
+    /// The effective role in the selected project. A session can have a lower role than its token.
+    pub(crate) const fn role(&self) -> Role {
+        self.grant.role
     }
 
     pub(crate) fn project(&self) -> &str {
@@ -142,8 +188,8 @@ impl Viewer {
     }
 
     /// Whether the caller is an admin of `default`, who can act in every project.
-    pub(crate) fn is_operator(&self) -> bool {
-        self.role() == Role::Admin && self.token().project == DEFAULT_PROJECT
+    pub(crate) const fn is_operator(&self) -> bool {
+        self.grant.is_operator
     }
 
     /// The current settings of the selected project.
@@ -153,11 +199,19 @@ impl Viewer {
 
     /// The projects that the caller can select, sorted by name, with the caller's role in each.
     pub(crate) fn projects(&self) -> Vec<(Arc<Project>, Role)> {
-        let all = match self.is_operator() {
-            true => self.engine().all_projects(),
-            false => vec![self.project_settings()],
-        };
-        all.into_iter().map(|it| (it, self.role())).collect()
+        match &*self.caller {
+            _ if self.is_operator() => {
+                let all = self.engine().all_projects().into_iter();
+                all.map(|project| (project, Role::Admin)).collect()
+            }
+            Caller::Token(_) => vec![(self.project_settings(), self.role())],
+            Caller::Account { email, .. } => {
+                let joined = self.engine().memberships(email).into_iter();
+                joined
+                    .map(|(project, role)| (project, role.into()))
+                    .collect()
+            }
+        }
     }
 
     /// The context for the project that a request selects. An empty name keeps the current project.
@@ -166,18 +220,19 @@ impl Viewer {
         if name.is_empty() || name == own {
             return Ok(self);
         }
-        if !self.is_operator() {
-            return Err(ApiError::Denied {
+        let engine = self.engine.in_project(name);
+        let viewer = engine.and_then(|it| self.gateway.viewer(Arc::clone(&self.caller), it));
+        // Only operators learn whether the project exists.
+        viewer.ok_or_else(|| match self.token() {
+            _ if self.is_operator() => not_found(Object::Project, name),
+            Some(_) => ApiError::Denied {
                 message: format!("this token is for project `{own}`"),
                 hint: "specify that project, or omit the project",
-            });
-        }
-        let engine = self.engine.in_project(name);
-        let engine = engine.ok_or_else(|| not_found(Object::Project, name))?;
-        Ok(Self {
-            project: engine.project(),
-            engine: Arc::new(engine),
-            ..self
+            },
+            None => ApiError::Denied {
+                message: "you are not a member of this project".to_owned(),
+                hint: "ask one of its admins for an invitation",
+            },
         })
     }
 
@@ -209,17 +264,24 @@ impl Viewer {
                 "use a token with the admin role",
             ),
         };
+        let hint = match self.token() {
+            Some(_) => hint,
+            None if required == RequiredRole::Operator => "ask an operator to do this",
+            None => "ask an admin of the project to change your role",
+        };
         let (role, action) = (self.role().as_str(), action.unwrap_or(default));
         let message = format!("permission denied: the {role} role cannot {action}");
         Err(ApiError::Denied { message, hint })
     }
 
-    /// Fails once the token has expired or been revoked. Streams call this periodically.
+    /// Fails once the token or the session has ended, or the caller's role has been lowered. Streams
+    /// call this periodically.
     pub(super) fn reauthenticate(&self) -> Result<()> {
-        match self.engine().api_token_of(&self.token().digest) {
-            Some(_) => Ok(()),
-            None => Err(ApiError::Unauthenticated(
-                "this token is expired or revoked",
+        self.caller.check_valid(self.engine())?;
+        match self.caller.grant(self.engine()) {
+            Some(grant) if grant.includes(self.grant) => Ok(()),
+            _ => Err(ApiError::Unauthenticated(
+                "your role in this project has changed",
             )),
         }
     }

@@ -114,6 +114,15 @@ methods! {
     "TokenService/CreateToken" Admin token::create, token::validate_create;
     "TokenService/RevokeToken" Admin token::revoke;
 
+    "MemberService/ListMembers" Admin member::list;
+    "MemberService/CreateInvitation" Admin member::invite, member::validate_invite;
+    "MemberService/UpdateMember" Admin member::update, member::validate_update;
+    "MemberService/DeleteMember" Admin member::delete;
+
+    "UserService/ListUsers" Operator user::list;
+    "UserService/ResetUser" Operator user::reset;
+    "UserService/DeleteUser" Operator user::delete;
+
     "AuditService/ListAuditEntries" Admin audit::list;
 
     "SignInService/CreateSignInLink" Admin sign_in::create_link;

@@ -36,6 +36,7 @@ mod filter;
 mod fleet;
 pub(crate) mod heartbeat;
 pub(crate) mod incident;
+pub(crate) mod member;
 mod method;
 mod methods;
 pub(crate) mod monitor;
@@ -52,6 +53,7 @@ mod surroundings;
 mod token;
 mod trust;
 mod uptime;
+mod user;
 mod warnings;
 
 pub(crate) use crate::engine::StreamPermit;

@@ -17,8 +17,7 @@ pub(crate) async fn create_link(
         false => ctx.role(),
     };
     let now = ctx.now();
-    let secret = ctx.sign_in_link(role, now);
-    tracing::info!(token = %ctx.token().id, role = role.as_str(), "sign-in link created");
+    let secret = ctx.sign_in_link(role, now)?;
     Ok(v1::CreateSignInLinkResponse {
         url: web_sessions::link_url(ctx.public_url(), &secret),
         expire_time: Some(timestamp(now + LINK_FOR)),

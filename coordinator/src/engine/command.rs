@@ -10,7 +10,7 @@ use vigilmon_common::problem::Problems;
 /// Who asks. Written into the audit log and into transitions made by hand.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Actor {
-    /// The token's name, or `coordinator` for what the process does itself.
+    /// The token's name, the account's email address, or `coordinator` for what the process does itself.
     pub name: String,
 }
 
@@ -105,6 +105,10 @@ pub enum Object {
     Configuration,
     /// A token of the API.
     Token,
+    /// A member of a project, or an invitation.
+    Member,
+    /// An account.
+    User,
     Project,
 }
 
@@ -128,6 +132,8 @@ impl Object {
             Self::AgentToken => "agent token",
             Self::Configuration => "configuration",
             Self::Token => "token",
+            Self::Member => "member",
+            Self::User => "user",
             Self::Project => "project",
         }
     }

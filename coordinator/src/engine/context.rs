@@ -13,6 +13,7 @@ use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
+use super::accounts::SharedAccounts;
 use super::applied::Applied;
 use super::dispatch::Dispatch;
 use super::events::Events;
@@ -85,6 +86,7 @@ pub(crate) struct EngineContext {
     pub(crate) rows: Arc<RowIds>,
     pub(crate) notifier: Arc<dyn Notifier>,
     pub(crate) projects: Projects,
+    pub(crate) accounts: SharedAccounts,
     /// The monitors that fail in some regions against the others; mostly none.
     pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
     /// What was observed and what was down in the last 90 days.

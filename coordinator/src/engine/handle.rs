@@ -14,11 +14,13 @@ use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::problem::Problems;
 use vigilmon_runtime::supervisor::Supervisor;
 
+mod accounts;
 mod administration;
 mod answers;
 mod configuration;
 mod door;
 mod heartbeats;
+mod members;
 mod observe;
 mod past;
 mod projects;

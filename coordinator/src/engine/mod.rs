@@ -8,6 +8,7 @@
 //!
 //! Decisions are `vigilmon_common`'s; here they meet stores, clocks and sessions.
 
+mod accounts;
 mod applied;
 mod audit;
 mod command;
@@ -48,7 +49,7 @@ pub use directory::{
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
-pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, OVERLAP_DEFAULT, OVERLAP_MAX};
+pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_DEFAULT, OVERLAP_MAX};
 pub(crate) use handle::HandedOver;
 pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, Standing, UptimeLately, Watched};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};

@@ -19,6 +19,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
+use super::accounts::SharedAccounts;
 use super::applied::Applied;
 use super::command::owner_of;
 use super::context::{EngineContext, Notifier, RowIds};
@@ -171,6 +172,7 @@ fn environment(
         rows: Arc::new(RowIds::above(newest_row)),
         notifier: Arc::clone(&options.notifier),
         projects: Projects::load(state, &options.public_url, now),
+        accounts: SharedAccounts::new(state.accounts.clone()),
         events: Events::new(state.commit),
         outvoted: Default::default(),
         uptime,

@@ -118,12 +118,6 @@ pub(crate) struct StreamPermit {
 }
 
 impl Handle {
-    /// Whether the address belongs to an active member of the project. Projects have no members yet.
-    #[must_use]
-    pub fn is_member(&self, _address: &str) -> bool {
-        false
-    }
-
     /// Counts an on-demand check, a channel test or a resend.
     pub(crate) fn admit_on_demand(&self) -> Result<(), Throttled> {
         if self.project.settings().trusted {

@@ -138,11 +138,11 @@ impl Server {
     }
 
     fn limit_rate(&self, viewer: &Viewer) -> Result<(), Failure> {
-        let Some(limiter) = &self.limiter else {
+        let (Some(limiter), Some(token)) = (&self.limiter, viewer.token()) else {
             return Ok(());
         };
         let mut limiter = limiter.lock().unwrap_or_else(PoisonError::into_inner);
-        let admitted = limiter.admit(viewer.token().id, self.gateway.now());
+        let admitted = limiter.admit(token.id, self.gateway.now());
         admitted.map_err(|exceeded| {
             self.rate_limited.inc();
             let (limit, seconds) = (exceeded.limit, exceeded.retry_after_seconds);

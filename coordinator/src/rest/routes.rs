@@ -191,6 +191,14 @@ pub(super) static ROUTES: &[Route] = {
     route(Delete, "/tokens/{ref}", "TokenService/RevokeToken", "revokeToken"),
     route(Post,   "/sign-in-links", "SignInService/CreateSignInLink", "createSignInLink"),
 
+    route(Get,    "/members", "MemberService/ListMembers", "listMembers"),
+    route(Post,   "/members", "MemberService/CreateInvitation", "inviteMember"),
+    route(Patch,  "/members/{ref}", "MemberService/UpdateMember", "updateMember").ref_field("email"),
+    route(Delete, "/members/{ref}", "MemberService/DeleteMember", "deleteMember").ref_field("email"),
+    route(Get,    "/users", "UserService/ListUsers", "listUsers"),
+    route(Post,   "/users/{ref}/reset", "UserService/ResetUser", "resetUser").ref_field("email"),
+    route(Delete, "/users/{ref}", "UserService/DeleteUser", "deleteUser").ref_field("email"),
+
     route(Get,    "/config", "ConfigService/Export", "exportConfig").output(Merged),
     route(Post,   "/config/plan", "ConfigService/Plan", "planConfig"),
     route(Post,   "/config/apply", "ConfigService/Apply", "applyConfig"),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_common::account::{AccountChange, Accounts, MemberRole};
 use vigilmon_common::decide::Durable;
 use vigilmon_common::heartbeat::{self, Heartbeat};
 use vigilmon_common::id::{
@@ -106,6 +107,8 @@ pub enum Change {
     /// Removes only the project's own record and its email count.
     RemoveProject(ProjectId),
     PutEmailCount(ProjectId, EmailCount),
+    /// An account, a member, a session or a one-time link changed.
+    Account(AccountChange),
     /// The store begins a new life.
     SetEpoch(Epoch),
     /// Something for the history, committed with what it is about.
@@ -184,6 +187,8 @@ pub struct State {
     pub agent_tokens: BTreeMap<TokenId, AgentTokenRecord>,
     /// Tokens of the API.
     pub api_tokens: BTreeMap<TokenId, ApiTokenRecord>,
+    /// Accounts, members, sessions and one-time links.
+    pub accounts: Accounts,
     /// How often each system cause has opened an incident.
     pub generations: BTreeMap<String, u64>,
 }
@@ -218,6 +223,7 @@ impl State {
             agents: BTreeMap::new(),
             agent_tokens: BTreeMap::new(),
             api_tokens: BTreeMap::new(),
+            accounts: Accounts::default(),
             generations: BTreeMap::new(),
         }
     }
@@ -388,6 +394,16 @@ pub enum Role {
     Viewer,
     /// Pings of heartbeats.
     Ingest,
+}
+
+impl From<MemberRole> for Role {
+    fn from(role: MemberRole) -> Self {
+        match role {
+            MemberRole::Admin => Self::Admin,
+            MemberRole::Editor => Self::Editor,
+            MemberRole::Viewer => Self::Viewer,
+        }
+    }
 }
 
 impl Role {

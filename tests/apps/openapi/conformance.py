@@ -94,6 +94,10 @@ def create_objects(api: Api) -> None:
     objects["projects"] = {"ref": api.call("createProject")["name"]}
     objects["config"] = {"id": objects["monitors"]["ref"]}
     objects["status-pages"]["number"] = api.call("createPost")["number"]
+    invitation = api.call("inviteMember", {"email": f"{objects['monitors']['ref']}@example.com", "role": "viewer"})
+    joined = httpx.post(invitation["url"], data={"password": "a long password"}, headers={"Origin": sandbox.ORIGIN})
+    assert joined.is_redirect, joined.text
+    objects["members"] = objects["users"] = {"ref": invitation["email"]}
     objects["agents"] = {"ref": sandbox.until("an agent connects", lambda: api.call("listAgents"))[0]["id"]}
 
     httpx.post(api.call("getPingUrl")["url"], content="done").raise_for_status()
@@ -123,6 +127,7 @@ def call_remaining_operations(api: Api) -> None:
     last = ["resolveIncident", "deletePost", "deleteStatusPage", "deleteSilence", "deleteRoute", "deleteChannel"]
     last += ["deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent", "revokeAgentToken", "revokeToken"]
     last += ["deleteProject"]
+    last += ["deleteMember", "deleteUser"]
     for name in [*sorted(api.uncalled - set(last)), *last]:
         api.call(name)
 

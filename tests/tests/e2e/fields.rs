@@ -10,6 +10,7 @@ use serde_json::Value;
 use vigilmon_tests::background;
 use vigilmon_tests::docs::page;
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::scene::{HOOK, SOON, Scene};
@@ -270,6 +271,18 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "sign-in",
         "demo break --region us-east",
         "demo fix",
+    ] {
+        run(&line.split(' ').collect::<Vec<_>>());
+    }
+    let invitation = run(&["member", "invite", "dev@example.com", "--role", "editor"]);
+    Visitor::join(&scene.up, invitation["url"].as_str().unwrap());
+    for line in [
+        "member set dev@example.com --role viewer",
+        "member list",
+        "user list",
+        "user reset dev@example.com",
+        "member remove dev@example.com",
+        "user remove dev@example.com",
     ] {
         run(&line.split(' ').collect::<Vec<_>>());
     }

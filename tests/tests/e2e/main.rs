@@ -37,6 +37,7 @@ mod kinds;
 mod local_time;
 mod machines;
 mod mail;
+mod members;
 mod names;
 mod on_call;
 mod open_incidents;

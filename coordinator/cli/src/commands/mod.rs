@@ -19,6 +19,7 @@ mod doctor;
 mod heartbeat;
 mod incident;
 mod manual;
+mod member;
 mod monitor;
 mod project;
 mod region;
@@ -31,6 +32,7 @@ mod token;
 mod unheard;
 mod up;
 mod uptime;
+mod user;
 mod watch;
 
 pub(crate) use up::daemons::version;
@@ -79,6 +81,12 @@ pub(crate) enum Command {
     /// Manage API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
+    /// Manage the members of a project
+    #[command(subcommand)]
+    Member(member::MemberCommand),
+    /// Manage user accounts (for operators)
+    #[command(subcommand)]
+    User(user::UserCommand),
     /// Show the audit log, newest first
     Audit(audit::AuditArgs),
     /// Stream incidents and warnings as they occur
@@ -173,6 +181,8 @@ pub(crate) fn run(
             Command::Project(command) => project::run(command, &client, format).await,
             Command::Region(command) => region::run(command, &client, format).await,
             Command::Token(command) => token::run(command, &client, format).await,
+            Command::Member(command) => member::run(command, &client, format).await,
+            Command::User(command) => user::run(command, &client, format).await,
             Command::Watch(args) => watch::run(args, &client, format).await,
             Command::Audit(args) => audit::run(args, &client, format).await,
             Command::Demo(command) => demo::run(command, &client, format).await,

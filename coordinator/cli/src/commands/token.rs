@@ -51,12 +51,22 @@ pub(crate) struct AddArgs {
     label: String,
 }
 
-/// What a token may do.
+/// The role of a token or a member.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Role {
+pub(super) enum Role {
     Admin,
     Editor,
     Viewer,
+}
+
+impl From<Role> for v1::Role {
+    fn from(role: Role) -> Self {
+        match role {
+            Role::Admin => Self::Admin,
+            Role::Editor => Self::Editor,
+            Role::Viewer => Self::Viewer,
+        }
+    }
 }
 
 /// A token by id or name.
@@ -104,14 +114,9 @@ pub(crate) async fn run(
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let role = match args.role {
-        Role::Admin => v1::Role::Admin,
-        Role::Editor => v1::Role::Editor,
-        Role::Viewer => v1::Role::Viewer,
-    };
     let request = v1::CreateTokenRequest {
         project: client.project.clone(),
-        role: role.into(),
+        role: v1::Role::from(args.role).into(),
         label: args.label.clone(),
         ttl: args.ttl.map(vigilmon_proto::convert::duration),
     };

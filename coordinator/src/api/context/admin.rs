@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_common::account::{Account, Email, Member, MemberRole};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 
 use super::{Admin, Operator};
-use crate::api::{Result, Surroundings};
-use crate::engine::{AgentView, CommandError, NewApiToken};
+use crate::api::{ApiError, Result, Surroundings};
+use crate::engine::{AgentView, CommandError, NewApiToken, NewInvitation};
 use crate::store::{
     AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
 };
@@ -31,10 +32,20 @@ impl Admin {
         Ok(engine.stores().audit_in(project, before, limit).await?)
     }
 
-    /// Creates a sign-in link that is tied to the caller's token, and returns its secret.
-    pub(in crate::api) fn sign_in_link(&self, role: Role, now: Time) -> String {
-        let permissions = Permissions::of(self.token(), role);
-        self.api().web_sessions.link(permissions, now)
+    /// Creates a sign-in link to the selected project that is tied to the caller's token, and returns
+    /// its secret.
+    pub(in crate::api) fn sign_in_link(&self, role: Role, now: Time) -> Result<String> {
+        let token = self.token().ok_or_else(|| ApiError::Denied {
+            message: "only an API token can create a sign-in link".to_owned(),
+            hint: "invite a member instead",
+        })?;
+        let permissions = Permissions::of(token, role).in_project(self.project.id);
+        tracing::info!(token = %token.id, role = role.as_str(), "sign-in link created");
+        Ok(self.api().web_sessions.link(permissions, now))
+    }
+
+    delegate! {
+        pub(in crate::api) fn members() -> Vec<Member>;
     }
 
     commands! {
@@ -48,6 +59,9 @@ impl Admin {
         revoke_agent_token(reference: &str) -> AgentTokenRecord;
         create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);
         revoke_api_token(reference: &str) -> ApiTokenRecord;
+        invite_member(invitation: NewInvitation) -> (String, Time);
+        set_member_role(email: Email, role: MemberRole, by_operator: bool) -> Member;
+        remove_member(email: Email, by_operator: bool) -> ();
         audit_secret_export() -> ();
     }
 }
@@ -69,6 +83,13 @@ impl Operator {
 
     delegate! {
         pub(in crate::api) fn stores() -> &Stores;
+        pub(in crate::api) fn accounts() -> Vec<Arc<Account>>;
+        pub(in crate::api) fn memberships(email: &Email) -> Vec<(Arc<Project>, MemberRole)>;
+    }
+
+    commands! {
+        reset_account(email: Email) -> (String, Time);
+        remove_account(email: Email) -> ();
     }
 
     delegate! {

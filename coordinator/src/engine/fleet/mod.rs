@@ -31,6 +31,7 @@ use super::owner::ShardMessage;
 use super::projects::ProjectState;
 use crate::store::Change;
 
+mod accounts;
 mod agents;
 mod api_tokens;
 mod apply;
@@ -57,6 +58,8 @@ mod system;
 mod tokens;
 mod unjudged;
 
+pub use accounts::NewInvitation;
+pub(crate) use accounts::check_member_quota;
 pub use api_tokens::NewApiToken;
 pub(crate) use apply::plan_changes;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
@@ -177,6 +180,8 @@ impl Fleet {
         downtime.mark_changed();
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        let mut prune = tokio::time::interval(accounts::PRUNE_INTERVAL);
+        prune.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
             tokio::select! {
                 biased;
@@ -195,6 +200,7 @@ impl Fleet {
                     }
                 }
                 _ = tick.tick() => self.in_default().tick().await?,
+                _ = prune.tick() => agents::store(self.in_default().prune_accounts().await)?,
             }
         }
     }

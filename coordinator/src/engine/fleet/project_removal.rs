@@ -51,6 +51,8 @@ impl ProjectFleet<'_> {
         let ids: Vec<_> = monitors.iter().map(|monitor| monitor.id).collect();
         let reassigned = self.assignments.reassign([], &ids, now);
         let mut changes = deletions(&self.directory.read());
+        let members = self.context.accounts.read().remove_project(self.project.id);
+        changes.extend(members.iter().cloned().map(Change::Account));
         changes.extend(self.take_incidents());
         changes.extend(reassigned.changes.iter().cloned());
         let (object, name) = (format!("project {}", self.project.id), self.project_name());
@@ -66,6 +68,7 @@ impl ProjectFleet<'_> {
         self.fleet.commit(changes).await?;
 
         self.context.projects.remove(&self.project);
+        self.context.accounts.apply(members);
         self.announce(reassigned).await;
         for &agent in &agents {
             self.context.dispatch.close(agent, Leave::Revoked);
@@ -95,6 +98,11 @@ impl ProjectFleet<'_> {
                 hint: String::new(),
             });
         }
+        let members = self
+            .context
+            .accounts
+            .read()
+            .member_count(self.project.id, now);
         let directory = self.directory.read();
         let tokens = directory.api_tokens();
         let counts = [
@@ -105,6 +113,7 @@ impl ProjectFleet<'_> {
             (directory.silences().len(), "silence"),
             (directory.status_pages().len(), "status page"),
             (directory.regions().len(), "region"),
+            (members, "member"),
             (
                 tokens.iter().filter(|it| it.is_good(now)).count(),
                 "API token",

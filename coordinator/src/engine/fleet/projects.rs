@@ -17,6 +17,16 @@ impl ProjectFleet<'_> {
         by: &Actor,
         project: Project,
     ) -> Result<Arc<Project>, Failure> {
+        self.create_project_with(by, project, Vec::new()).await
+    }
+
+    /// Creates a project in one commit with `changes`, whose audit entries are already assigned.
+    pub(super) async fn create_project_with(
+        &mut self,
+        by: &Actor,
+        project: Project,
+        changes: Vec<Change>,
+    ) -> Result<Arc<Project>, Failure> {
         let name = project.name.as_str();
         if self.context.projects.named(name).is_some() {
             return Err(CommandError::Exists {
@@ -27,11 +37,13 @@ impl ProjectFleet<'_> {
         }
         let (object, now) = (format!("project {}", project.id), self.context.clock.now());
         let detail = describe(&project);
-        let changes = vec![
+        let mut creation = vec![
             Change::PutProject(project.clone()),
             audit::entry(by, "project.create", &object, name, &detail, now),
         ];
-        self.commit(changes).await?;
+        audit::assign(&mut creation, self.project.id);
+        creation.extend(changes);
+        self.fleet.commit(creation).await?;
         Ok(self.context.projects.add(project).settings())
     }
 

@@ -19,6 +19,12 @@ impl Handle {
         self.project.settings()
     }
 
+    /// The settings of the project with this ID, if it exists.
+    #[must_use]
+    pub fn project_by_id(&self, id: ProjectId) -> Option<Arc<Project>> {
+        Some(self.context.projects.find(id)?.settings())
+    }
+
     /// A handle for the project with this name, if it exists.
     #[must_use]
     pub fn in_project(&self, name: &str) -> Option<Self> {

@@ -16,7 +16,7 @@ impl Handle {
     pub fn usage(&self) -> Usage {
         let (project, now) = (self.project.settings(), self.context.clock.now());
         let limits = project.limits();
-        let members = 0;
+        let members = self.context.accounts.read().member_count(project.id, now);
         let directory = self.directory.read();
         let quota = |resource: Resource| {
             let used = directory.used(resource, &project, now).unwrap_or(members);

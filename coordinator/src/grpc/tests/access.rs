@@ -134,7 +134,9 @@ const ADMIN_RPCS: &str = "
     FleetService/CreateAgentToken FleetService/ListAgentTokens FleetService/RevokeAgentToken
     ProjectService/CreateProject ProjectService/UpdateProject ProjectService/DeleteProject
     SignInService/CreateSignInLink
-    TokenService/CreateToken TokenService/ListTokens TokenService/RevokeToken";
+    TokenService/CreateToken TokenService/ListTokens TokenService/RevokeToken
+    MemberService/CreateInvitation MemberService/ListMembers MemberService/UpdateMember MemberService/DeleteMember
+    UserService/ListUsers UserService/ResetUser UserService/DeleteUser";
 const VIEWER_RPCS: &str = "
     ChannelService/ListChannels ChannelService/GetChannel ChannelService/ListDeliveries
     ConfigService/Export ConfigService/PreviewRemoval EventService/Watch

@@ -24,7 +24,7 @@ impl Collection {
 
 /// In the order of the reference page. The last one has all remaining paths.
 #[rustfmt::skip]
-pub(super) static COLLECTIONS: [Collection; 14] = [
+pub(super) static COLLECTIONS: [Collection; 15] = [
     Collection { name: "monitors", title: "Monitors", other_segments: &["checks", "uptime", "metrics"], example: Some("shop"),
         description: "A monitor checks a target at regular intervals from one or more regions." },
     Collection { name: "heartbeats", title: "Heartbeats", other_segments: &["ping-key"], example: Some("nightly-backup"),
@@ -47,6 +47,8 @@ pub(super) static COLLECTIONS: [Collection; 14] = [
         description: "Agents run the checks. They authenticate with agent tokens." },
     Collection { name: "tokens", title: "API tokens", other_segments: &["sign-in-links"], example: None,
         description: "API tokens authenticate requests, and sign-in links open the dashboard." },
+    Collection { name: "members", title: "Members and users", other_segments: &["users"], example: Some("dev@example.com"),
+        description: "A member is a user with a role in a project. Admins manage members, and operators manage user accounts." },
     Collection { name: "config", title: "Configuration", other_segments: &[], example: None,
         description: "Export, plan and apply the entire configuration of a project." },
     Collection { name: "events", title: "Events", other_segments: &[], example: None,

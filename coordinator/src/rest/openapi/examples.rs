@@ -38,6 +38,8 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         }
         "createAgentToken" => json!({"region": "us-east", "label": "edge-1"}),
         "createToken" => json!({"role": "viewer", "label": "grafana"}),
+        "inviteMember" => json!({"email": "dev@example.com", "role": "editor"}),
+        "updateMember" => json!({"role": "viewer"}),
         "createSignInLink" => json!({"read_only": true}),
         "planConfig" | "applyConfig" => {
             json!({"configuration": {"monitors": [{"name": "shop", "spec": {"http": http}}]}})

@@ -124,6 +124,7 @@ fn puts(state: State) -> Vec<Change> {
         agents,
         agent_tokens,
         api_tokens,
+        accounts,
         generations,
     } = state;
     let mut puts = vec![
@@ -162,6 +163,7 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(agents.into_values().map(Change::PutAgent));
     puts.extend(agent_tokens.into_values().map(Change::PutAgentToken));
     puts.extend(api_tokens.into_values().map(Change::PutApiToken));
+    puts.extend(accounts.into_changes().map(Change::Account));
     let generations = generations.into_iter();
     puts.extend(generations.map(|(cause, n)| Change::PutGeneration(cause, n)));
     puts
@@ -226,6 +228,7 @@ impl Inner {
                 state.email_counts.remove(&id);
             }
             Change::PutEmailCount(id, count) => drop(state.email_counts.insert(id, count)),
+            Change::Account(change) => state.accounts.apply(change),
             Change::SetEpoch(epoch) => state.epoch = epoch,
             Change::Record(record) => drop(self.pending.insert(place, record)),
             Change::Settled(id) => drop(self.pending.remove(&id)),

@@ -10,6 +10,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::time::Time;
 use vigilmon_proto::store::v1 as pb;
 
+mod account;
 mod channel;
 mod fleet;
 mod heartbeat;

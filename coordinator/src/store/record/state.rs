@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::account::{AccountChange, Email};
 use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::project::quota::EmailCount;
@@ -51,10 +52,14 @@ enum Table {
     /// Earlier formats reject this table, so they cannot mix the projects of a store.
     Project = 19,
     PingKey = 20,
+    Account = 21,
+    Member = 22,
+    Session = 23,
+    Link = 24,
 }
 
 impl Table {
-    const ALL: [Self; 20] = [
+    const ALL: [Self; 24] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -75,6 +80,10 @@ impl Table {
         Self::Silence,
         Self::Project,
         Self::PingKey,
+        Self::Account,
+        Self::Member,
+        Self::Session,
+        Self::Link,
     ];
 }
 
@@ -155,6 +164,25 @@ impl Writes {
         self.writes.push((fleet(Table::Mark, name), Some(value)));
     }
 
+    fn add_account(&mut self, change: AccountChange) {
+        let account = |email: &Email| fleet(Table::Account, email.as_str().as_bytes());
+        let member = |project: ProjectId, email: &Email| {
+            let mut key = fleet(Table::Member, project.as_bytes());
+            key.extend(email.as_str().as_bytes());
+            key
+        };
+        match change {
+            AccountChange::PutAccount(it) => self.put(account(&it.email), &*it),
+            AccountChange::RemoveAccount(email) => self.remove(account(&email)),
+            AccountChange::PutMember(it) => self.put(member(it.project, &it.email), &it),
+            AccountChange::RemoveMember(project, email) => self.remove(member(project, &email)),
+            AccountChange::PutSession(it) => self.put(fleet(Table::Session, &it.digest), &it),
+            AccountChange::RemoveSession(digest) => self.remove(fleet(Table::Session, &digest)),
+            AccountChange::PutLink(it) => self.put(fleet(Table::Link, &it.digest), &it),
+            AccountChange::RemoveLink(digest) => self.remove(fleet(Table::Link, &digest)),
+        }
+    }
+
     fn add(&mut self, place: u32, change: Change, seal: &dyn Seal) {
         use Table::{
             Agent, AgentToken, ApiToken, Channel, Durable, Heartbeat, HeartbeatDurable, Monitor,
@@ -226,6 +254,7 @@ impl Writes {
                 self.remove(emails_key(id));
             }
             Change::PutEmailCount(id, count) => self.put(emails_key(id), &(id, count)),
+            Change::Account(change) => self.add_account(change),
             Change::SetEpoch(epoch) => self.mark(EPOCH, epoch_value(epoch)),
             Change::Record(record) => self.pending.push((place, encode(&record))),
             Change::Settled(id) => self.remove(pending_key(id)),
@@ -488,6 +517,14 @@ fn take(
         }
         Table::Project => put!(projects, id),
         Table::PingKey => state.put_ping_key(read(value)?),
+        Table::Account => state
+            .accounts
+            .apply(AccountChange::PutAccount(Box::new(read(value)?))),
+        Table::Member => state.accounts.apply(AccountChange::PutMember(read(value)?)),
+        Table::Session => state
+            .accounts
+            .apply(AccountChange::PutSession(read(value)?)),
+        Table::Link => state.accounts.apply(AccountChange::PutLink(read(value)?)),
         Table::Pending => {}
     }
     Ok(())

@@ -48,6 +48,7 @@ async fn taken(bed: &Bed, at: &Path) -> State {
         Change::Record(HistoryRecord::Audit(samples::audit(1))),
     ];
     bed.stores.state.commit(puts).await.unwrap();
+    bed.stores.state.commit(samples::accounts()).await.unwrap();
     let now = Time::from_secs(1000);
     let bytes = backup::of(&bed.stores.state, "1.2.3", now).await.unwrap();
     fs::write(at, bytes).unwrap();

@@ -658,3 +658,54 @@ pub(super) fn span(monitor: u64, from: u64, until: Option<u64>) -> AssignmentSpa
         until: until.map(at),
     }
 }
+
+/// One record of each account table, with every field set and the longest keys.
+pub(super) fn accounts() -> Vec<crate::store::Change> {
+    use vigilmon_common::account::{
+        Account, AccountChange, Email, Identity, Invitation, Link, LinkPurpose, Member, MemberRole,
+        Session, Totp,
+    };
+    let domain = vec!["d".repeat(61); 3].join(".");
+    let email = Email::parse(&format!("{}@{domain}.com", "u".repeat(64))).unwrap();
+    let changes = [
+        AccountChange::PutAccount(Box::new(Account {
+            email: email.clone(),
+            password_hash: Some("$argon2id$hash".to_owned()),
+            totp: Some(Totp {
+                sealed_secret: vec![1, 2],
+                last_step: 3,
+            }),
+            identity: Some(Identity {
+                issuer: "i".repeat(2048),
+                subject: "s".repeat(255),
+            }),
+            email_verified: true,
+            created_at: Time::from_secs(4),
+            version: 5,
+        })),
+        AccountChange::PutMember(Member {
+            project: vigilmon_common::id::ProjectId::DEFAULT,
+            email: email.clone(),
+            role: MemberRole::Editor,
+            invitation: Some(Invitation {
+                digest: [6; 32],
+                expires_at: Time::from_secs(7),
+                verifies_email: true,
+            }),
+            created_at: Time::from_secs(8),
+        }),
+        AccountChange::PutSession(Session {
+            digest: [9; 32],
+            email: email.clone(),
+            created_at: Time::from_secs(10),
+            used_at: Time::from_secs(11),
+        }),
+        AccountChange::PutLink(Link {
+            digest: [12; 32],
+            email,
+            purpose: LinkPurpose::OperatorReset,
+            expires_at: Time::from_secs(13),
+        }),
+    ];
+    changes.map(crate::store::Change::Account).into()
+}

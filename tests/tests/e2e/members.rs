@@ -1,0 +1,325 @@
+//! Members, invitations and accounts: their commands, their effect on sessions, and their persistence.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::database::Database;
+use vigilmon_tests::docs::{self, Reader};
+use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::rest::Rest;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{PASSWORD, Visitor};
+use vigilmon_tests::wait;
+
+use crate::backups::restore;
+use crate::scene::SOON;
+
+const DEV: &str = "dev@example.com";
+
+fn options() -> Options {
+    Options::coordinator().args(&["--api-rate", "0"])
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[track_caller]
+fn run(cli: &Cli, line: &str) -> Value {
+    cli.json(&words(line))
+}
+
+/// Asserts the exit code of a command, and returns its error.
+#[track_caller]
+fn fails(cli: &Cli, line: &str, code: i32) -> String {
+    let done = cli.run(&words(line));
+    assert_eq!(done.code, code, "{line}: {}", done.err);
+    done.err
+}
+
+/// The path of a one-time link, which works at any coordinator of the installation.
+#[track_caller]
+fn link_path(url: &str) -> String {
+    url[url.find("/account/join/").unwrap()..].to_owned()
+}
+
+/// Runs a command that prints a link, and returns the link's path.
+#[track_caller]
+fn link(cli: &Cli, line: &str) -> String {
+    link_path(run(cli, line)["url"].as_str().unwrap())
+}
+
+/// Creates a project, and returns a CLI with an admin token of it.
+fn project_admin(up: &Up, name: &str, flags: &str) -> Cli {
+    run(&up.cli(), &format!("project add {name} {flags}"));
+    let add = format!("--project {name} token add --role admin --label ci");
+    let token = run(&up.cli(), &add);
+    up.cli()
+        .env("VIGILMON_TOKEN", token["token"].as_str().unwrap())
+}
+
+fn is_signed_in(visitor: &Visitor) -> bool {
+    visitor.get("/account").status == 200
+}
+
+fn can_join(up: &Up, link: &str) -> bool {
+    let page = Visitor::new(up).post(link, &[("password", PASSWORD)]);
+    page.status == 303
+}
+
+/// Requests a page from a coordinator with the cookie of a visitor of another one.
+fn status_at(up: &Up, visitor: &Visitor, path: &str) -> u16 {
+    let cookie = visitor.cookie_header();
+    let response = vigilmon_tests::background::ask(
+        reqwest::Method::GET,
+        &up.url(path),
+        &[("cookie", &cookie)],
+    );
+    response.unwrap().status
+}
+
+#[test]
+fn a_role_applies_from_joining_and_changes_with_the_next_request() {
+    let up = Up::start(&options());
+    let cli = up.cli();
+    let replaced = link(&cli, "member invite dev@example.com --role admin");
+    let invitation = cli.json(&["member", "invite", " Dev@Example.COM ", "--role", "viewer"]);
+    assert_eq!(invitation["email"], DEV);
+    let invited = json!([{ "email": DEV, "role": "viewer", "state": "invited" }]);
+    assert_eq!(run(&cli, "member list"), invited);
+    assert_eq!(run(&cli, "user list"), json!([]));
+    assert!(!can_join(&up, &replaced));
+
+    run(&cli, "member set dev@example.com --role editor");
+    let url = invitation["url"].as_str().unwrap();
+    let dev = Visitor::join(&up, url);
+    assert!(!can_join(&up, url));
+    let active = json!([{ "email": DEV, "role": "editor", "state": "active" }]);
+    assert_eq!(run(&cli, "member list"), active);
+    assert_eq!(run(&cli, "audit")[0]["actor"], DEV);
+    assert!(fails(&cli, "member invite DEV@example.com --role admin", 1).contains("exists"));
+
+    dev.get("/heartbeats/new").expect(200);
+    run(&cli, "member set dev@example.com --role viewer");
+    dev.get("/heartbeats/new").expect(403);
+    dev.get("/heartbeats").expect(200);
+    run(&cli, "member remove dev@example.com");
+    assert_ne!(dev.get("/heartbeats").status, 200);
+    assert!(is_signed_in(&dev), "the account remains");
+
+    let cancelled = link(&cli, "member invite ops@example.com --role admin");
+    run(&cli, "member remove ops@example.com");
+    assert!(!can_join(&up, &cancelled));
+    fails(&cli, "member remove ops@example.com", 3);
+    fails(&cli, "member set ops@example.com --role admin", 3);
+    fails(&cli, "user reset ops@example.com", 3);
+
+    let rest = Rest::admin(&up);
+    let invalid = rest.post("/members", &json!({ "email": "a@b@example.com" }));
+    assert_eq!(invalid.invalid_keys(), ["email", "role"]);
+    for name in ["c", "a", "b"] {
+        let body = json!({ "email": format!("{name}+x@example.com"), "role": "viewer" });
+        rest.post("/members", &body).data(201);
+    }
+    let first = rest.get("/members?page_size=2");
+    let token = first.json["meta"]["next_page_token"].as_str().unwrap();
+    let second = rest.get(&format!(
+        "/members?page_token={}",
+        token.replace('+', "%2B")
+    ));
+    assert_eq!(second.data(200)[0]["email"], "c+x@example.com");
+    rest.delete("/members/C+x@example.com").data(200);
+
+    let secret = url.rsplit('/').next().unwrap();
+    assert!(!cli.ok(&["audit", "-o", "json"]).contains(secret));
+}
+
+#[test]
+fn a_member_reaches_only_joined_projects_and_an_operator_manages_the_account() {
+    let up = Up::start(&options());
+    let operator = up.cli();
+    let acme = project_admin(&up, "acme", "--trusted");
+    let beta = project_admin(&up, "beta", "--trusted");
+    let dev = Visitor::join(
+        &up,
+        &link(&acme, "member invite dev@example.com --role admin"),
+    );
+    assert_eq!(run(&operator, "user list")[0]["email_verified"], false);
+    fails(&acme, "user list", 5);
+    fails(&acme, "user reset dev@example.com", 5);
+    fails(&beta, "member remove dev@example.com", 3);
+
+    // An invitation grants nothing without its link, and does not set an account's password.
+    let to_beta = link(&beta, "member invite dev@example.com --role viewer");
+    dev.get("/projects/acme/heartbeats").expect(200);
+    dev.get("/projects/beta/heartbeats").expect(403);
+    dev.get("/heartbeats").expect(403);
+    let other_password = [("email", DEV), ("password", "another long password")];
+    Visitor::new(&up).post(&to_beta, &other_password[1..]);
+    assert_ne!(
+        Visitor::new(&up).post("/sign-in", &other_password).status,
+        303
+    );
+    assert_eq!(run(&beta, "member list")[0]["state"], "invited");
+    dev.post(&to_beta, &[]).expect(303);
+    dev.get("/projects/beta/heartbeats").expect(200);
+    dev.get("/projects/beta/heartbeats/new").expect(403);
+    dev.get("/projects/acme/heartbeats/new").expect(200);
+
+    let reset = link(&operator, "user reset DEV@example.com");
+    assert!(!is_signed_in(&dev));
+    assert_eq!(run(&operator, "user list")[0]["has_password"], false);
+    let dev = Visitor::join(&up, &reset);
+    dev.get("/projects/acme/heartbeats").expect(200);
+
+    run(&operator, "project remove beta --force");
+    let projects = json!([{ "project": "acme", "role": "admin" }]);
+    assert_eq!(run(&operator, "user list")[0]["projects"], projects);
+    project_admin(&up, "beta", "--trusted");
+    dev.get("/projects/beta/heartbeats").expect(403);
+
+    let pending = link(&operator, "member invite dev@example.com --role admin");
+    run(&operator, "user remove dev@example.com");
+    assert!(!is_signed_in(&dev) && !can_join(&up, &pending));
+    assert_eq!(run(&acme, "member list"), json!([]));
+    assert_eq!(run(&acme, "audit")[0]["action"], "member.remove");
+}
+
+#[test]
+fn a_sign_in_link_for_a_project_grants_nothing_outside_it() {
+    let up = Up::start(&options());
+    run(&up.cli(), "project add acme");
+    run(&up.cli(), "project add beta");
+    let url = up.cli().ok(&["--project", "acme", "sign-in"]);
+    let visitor = Visitor::new(&up);
+    let home = visitor.follow(visitor.post(url.trim(), &[])).expect(200);
+    assert!(
+        home.url.path().starts_with("/projects/acme"),
+        "{}",
+        home.url
+    );
+    visitor.get("/projects/beta/heartbeats").expect(403);
+    visitor.get("/heartbeats").expect(403);
+    assert_ne!(visitor.get("/account/setup").status, 200);
+
+    run(&up.cli(), "project remove acme --force");
+    run(&up.cli(), "project add acme");
+    assert_ne!(visitor.get("/projects/acme/heartbeats").status, 200);
+}
+
+#[test]
+fn an_untrusted_project_invites_only_by_email_and_within_its_quota() {
+    let mut up = Up::start(&options());
+    let acme = project_admin(&up, "acme", "--plan free --max-mails 2");
+    let invite = "member invite dev@example.com --role editor";
+    assert!(fails(&acme, invite, 1).contains("no SMTP server"));
+    assert_eq!(run(&acme, "member list"), json!([]));
+    link(
+        &up.cli(),
+        "--project acme member invite ops@example.com --role admin",
+    );
+
+    let mail = MailServer::start();
+    mail.refuse(&[("gone@example.com", "550 no such user")]);
+    up.stop();
+    up.start_again(&options().smtp(&mail));
+    let hidden = json!({ "email": DEV, "role": "editor", "url": null });
+    assert_eq!(run(&acme, invite), hidden);
+    let url = mail.link_to(DEV, 0);
+    Visitor::join(&up, &url);
+    assert_eq!(run(&up.cli(), "user list")[0]["email_verified"], true);
+
+    run(&acme, "member invite gone@example.com --role viewer");
+    wait::until_true("the rejected email is logged", SOON, || {
+        up.process().log().contains("account email not sent")
+    });
+    assert!(!up.process().log().contains("/account/join/"));
+    let over = acme.run(&words("member invite third@example.com --role viewer"));
+    assert!(
+        over.code != 0 && over.err.contains("2 emails"),
+        "{}",
+        over.err
+    );
+    assert!(!acme.ok(&["member", "list"]).contains("third"));
+}
+
+#[test]
+fn accounts_sessions_and_links_survive_a_crash_a_restore_and_a_copy() {
+    let embedded = options().embedded();
+    let mut up = Up::start(&embedded);
+    let cli = up.cli();
+    let dev = Visitor::join(
+        &up,
+        &link(&cli, "member invite dev@example.com --role editor"),
+    );
+    let pending = link(&cli, "member invite ops@example.com --role viewer");
+    let lists = |cli: &Cli| ["member list", "user list"].map(|line| run(cli, line));
+    let before = lists(&cli);
+    let assert_intact = |up: &Up| {
+        assert_eq!(lists(&up.cli()), before);
+        assert_eq!(status_at(up, &dev, "/heartbeats"), 200);
+        Visitor::new(up).get(&pending).expect(200);
+    };
+    up.process().kill();
+    up.start_again(&embedded);
+    assert_intact(&up);
+
+    let file = up.folder().join("backup");
+    cli.ok(&["backup", file.to_str().unwrap()]);
+    let backup = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
+    let cookie = dev.cookie_header();
+    for secret in [
+        pending.rsplit('/').next(),
+        cookie.rsplit('=').next(),
+        Some(PASSWORD),
+    ] {
+        assert!(!backup.contains(secret.unwrap()));
+    }
+    let [restored, copied] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (code, output) = restore(&file, &restored.path().join("data"), Some(&up.data()));
+    assert_eq!(code, 0, "{output}");
+    assert_intact(&Up::start_in(restored, &embedded));
+
+    up.stop();
+    let database = Database::create();
+    let [source, target] = [up.data(), copied.path().join("data")];
+    let [source, target] = [&source, &target].map(|path| path.to_str().unwrap());
+    let url = database.url();
+    for (from, to) in [(source, url.as_str()), (url.as_str(), target)] {
+        let arguments = ["copy", "--from", from, "--to", to, "--keys", source];
+        Reader::new().must("vigilmon-coordinator", &arguments);
+    }
+    let up = Up::start_in(copied, &embedded);
+    assert_intact(&up);
+    Visitor::sign_in(&up, DEV, PASSWORD);
+}
+
+#[test]
+fn a_session_and_an_invitation_survive_a_failover() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 2);
+    assert_eq!(cluster.leader_among(&[0, 1]), 0);
+    let cli = cluster.nodes[1].cli();
+    let invite = |email: &str| link(&cli, &format!("member invite {email} --role editor"));
+    let (used, pending) = (invite(DEV), invite("ops@example.com"));
+    let dev = Visitor::join(&cluster.nodes[1], &used);
+
+    cluster.nodes[0].stop();
+    cluster.leader_among(&[1]);
+    dev.get("/heartbeats").expect(200);
+    assert!(!can_join(&cluster.nodes[1], &used));
+    assert!(can_join(&cluster.nodes[1], &pending));
+}
+
+#[test]
+fn the_commands_of_the_manual_work() {
+    let up = Up::start(&options());
+    let reader = Reader::new();
+    reader.link(&up.data(), "vigilmon-data");
+    let blocks = docs::blocks("operations/users.md", "sh");
+    let mut commands = blocks.iter().filter(|it| it.starts_with("vigilmon member"));
+    assert!(reader.types(commands.next().unwrap()).contains("invited"));
+    assert!(reader.types(commands.next().unwrap()).contains("removed"));
+}
