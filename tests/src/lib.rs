@@ -9,6 +9,7 @@
 
 pub mod agent;
 pub mod application;
+pub mod authenticator;
 pub mod authority;
 pub mod background;
 pub mod browser;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use http::{HeaderMap, header};
 use reqwest::{Method, Url};
 
+use crate::authenticator::Authenticator;
 use crate::background::{self, Answer, Shared};
 use crate::mail::MailServer;
 use crate::up::Up;
@@ -120,6 +121,16 @@ impl Visitor {
         requested.expect(200);
         let fields = [("password", PASSWORD), ("project", project)];
         visitor.submit(&mail.link_to(email, earlier), &fields)
+    }
+
+    /// Enables TOTP for the signed-in account, whose password is [`PASSWORD`]. This uses code 0.
+    #[track_caller]
+    pub fn enable_totp(&self) -> Authenticator {
+        let app = Authenticator::scan(&self.get("/account/totp").body);
+        let code = app.code(0);
+        let enabled = self.post("/account/totp", &[("code", &code), ("password", PASSWORD)]);
+        enabled.expect(303);
+        app
     }
 
     /// Requests a path below the base URL, or a full URL.

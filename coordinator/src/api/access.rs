@@ -24,6 +24,7 @@ macro_rules! access {
     };
 }
 
+pub(crate) mod account;
 pub(crate) mod ack;
 pub(crate) mod agent;
 pub(crate) mod demo;

@@ -13,6 +13,7 @@ use vigilmon_common::account::Account;
 use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 
+use super::access::account::AccountAccess;
 use super::{Api, ApiError, Object, Result, not_found};
 use crate::account_mail::AccountMailer;
 use crate::engine::{Actor, Handle};
@@ -84,6 +85,11 @@ impl Gateway {
     /// The account of a dashboard session, even if it has no project.
     pub(crate) fn account(&self, secret: &str) -> Option<Arc<Account>> {
         self.0.engine.account_session(secret)
+    }
+
+    /// The access for the account pages. Each call starts with new rate limits.
+    pub(crate) fn new_account_access(&self) -> AccountAccess {
+        AccountAccess::new(&self.0, self.mailer().cloned())
     }
 
     /// `None` if no SMTP server is configured.

@@ -33,6 +33,10 @@ pub struct Enrollment {
 pub struct Surroundings {
     /// The SMTP server, if one is configured.
     pub smtp: Option<Smtp>,
+    /// Whether self-service sign-up is enabled.
+    pub sign_up: bool,
+    /// The HTTP server's connection limit, if it is known.
+    pub http_connections: Option<usize>,
     /// The data directory, if it contains the stores.
     pub data: Option<PathBuf>,
     pub coordinators: Option<Arc<dyn Coordinators>>,

@@ -12,6 +12,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::Constants;
 use vigilmon_common::heartbeat::BODIES_TOTAL_MAX;
 use vigilmon_common::public_url::BasePath;
+use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::Leading;
@@ -169,6 +170,8 @@ impl Term {
             channels,
             surroundings: Surroundings {
                 smtp: smtp.clone(),
+                sign_up: process.options.sign_up,
+                http_connections: Some(ConnectionBudget::of(descriptors::raise()).http),
                 data: process
                     .options
                     .store

@@ -254,6 +254,7 @@ mod tests {
         let sources = [
             include_str!("mod.rs"),
             include_str!("demo.rs"),
+            include_str!("pages/account.rs"),
             include_str!("pages/mod.rs"),
             include_str!("pages/project_path.rs"),
             include_str!("status/mod.rs"),

@@ -12,6 +12,13 @@ pub struct HttpMetrics {
     pub without_leader: Counter,
     /// REST API requests that exceeded the rate limit.
     pub rate_limited: Counter,
+    sign_in_by_reason: Family<EndLabel, Counter>,
+    /// Passwords and codes that were not checked, because their address had too many failures.
+    pub sign_in_throttled: Counter,
+    /// Forms that were rejected because the queue for password hashing was full.
+    pub sign_in_busy: Counter,
+    /// Sign-up and password reset emails that exceeded the hourly total.
+    pub sign_in_mail_limited: Counter,
     /// Connections that have a place.
     pub connections: Gauge,
     /// How often the last place was taken: who connects then waits.
@@ -36,7 +43,7 @@ pub struct HttpMetrics {
     pub grpc_unused: Counter,
 }
 
-/// Labels of `vigilmon_http_cut_off_total`.
+/// The label of the counters that are split by reason.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 struct EndLabel {
     reason: &'static str,
@@ -48,7 +55,17 @@ impl Default for HttpMetrics {
         let of = |reason| by_reason.get_or_create(&EndLabel { reason }).clone();
         let grpc_by_reason = Family::<EndLabel, Counter>::default();
         let grpc = |reason| grpc_by_reason.get_or_create(&EndLabel { reason }).clone();
+        let sign_in_by_reason = Family::<EndLabel, Counter>::default();
+        let sign_in = |reason| {
+            sign_in_by_reason
+                .get_or_create(&EndLabel { reason })
+                .clone()
+        };
         Self {
+            sign_in_throttled: sign_in("throttled"),
+            sign_in_busy: sign_in("busy"),
+            sign_in_mail_limited: sign_in("mail_limit"),
+            sign_in_by_reason,
             without_leader: Counter::default(),
             rate_limited: Counter::default(),
             connections: Gauge::default(),
@@ -78,6 +95,11 @@ impl HttpMetrics {
             "api_rate_limited",
             "REST API requests that were rejected because they exceeded the rate limit",
             self.rate_limited.clone(),
+        );
+        registry.register(
+            "sign_in_limited",
+            "Sign-in and account requests that exceeded a limit, by reason",
+            self.sign_in_by_reason.clone(),
         );
         registry.register(
             "http_connections",

@@ -69,6 +69,22 @@ fn the_api_rate_has_a_default_and_zero_disables_it() {
 }
 
 #[test]
+fn sign_up_is_disabled_by_default_and_requires_an_smtp_server() {
+    let sign_up = |flag, text: &str| {
+        let mut daemon = DaemonFlags::default();
+        daemon.flags.sign_up = flag;
+        check::check(&daemon, file(text)).map(|(it, _)| it.sign_up)
+    };
+    let smtp = "[smtp]\nurl = \"smtp://h\"\nfrom = \"a@example.org\"\n";
+    let enabled = format!("{smtp}[accounts]\nsign_up = true");
+    assert_eq!(sign_up(None, smtp), Ok(false));
+    assert_eq!(sign_up(Some(true), smtp), Ok(true));
+    assert_eq!(sign_up(None, &enabled), Ok(true));
+    assert_eq!(sign_up(Some(false), &enabled), Ok(false));
+    assert_eq!(fields(&sign_up(Some(true), "").unwrap_err()), ["--sign-up"]);
+}
+
+#[test]
 fn a_whole_file_is_understood() {
     let text = r#"
         data_dir = "/var/lib/vigilmon"

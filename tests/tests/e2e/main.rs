@@ -1,5 +1,6 @@
 //! The built programs among real servers: what a user would see.
 
+mod accounts;
 mod agent_program;
 mod agent_storage;
 mod agents;

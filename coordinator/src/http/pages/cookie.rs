@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use axum::http::header::SET_COOKIE;
+use axum::http::header::{COOKIE, SET_COOKIE};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 
@@ -33,4 +33,25 @@ pub(super) fn set(
         response.headers_mut().append(SET_COOKIE, line);
     }
     response
+}
+
+/// The values of a cookie. Other coordinators on the same host can set cookies of the same name.
+pub(super) fn get<'a>(
+    pages: &Pages,
+    headers: &'a HeaderMap,
+    suffix: &str,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    values(
+        headers,
+        format!("{}{suffix}", cookie_name(&pages.public_url)),
+    )
+}
+
+pub(super) fn values(headers: &HeaderMap, name: String) -> impl Iterator<Item = &str> {
+    let lines = headers.get_all(COOKIE).into_iter();
+    let pairs = lines
+        .filter_map(|line| line.to_str().ok())
+        .flat_map(|line| line.split(';'));
+    let named = pairs.filter_map(|pair| pair.trim().split_once('='));
+    named.filter_map(move |(given, value)| (given == name).then_some(value))
 }

@@ -5,7 +5,7 @@
 
 use axum::Extension;
 use axum::extract::{FromRequestParts, Request, State};
-use axum::http::header::{COOKIE, HOST, ORIGIN};
+use axum::http::header::{HOST, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode};
 use axum::middleware::Next;
@@ -50,13 +50,7 @@ pub(super) fn cookies<'a>(
     headers: &'a HeaderMap,
     public_url: &Url,
 ) -> impl Iterator<Item = &'a str> {
-    let name = cookie_name(public_url);
-    let lines = headers.get_all(COOKIE).into_iter();
-    let pairs = lines
-        .filter_map(|line| line.to_str().ok())
-        .flat_map(|line| line.split(';'));
-    let named = pairs.filter_map(|pair| pair.trim().split_once('='));
-    named.filter_map(move |(given, secret)| (given == name).then_some(secret))
+    super::cookie::values(headers, cookie_name(public_url))
 }
 
 /// The context of a request that has a valid session.
@@ -204,6 +198,8 @@ fn is_ours(headers: &HeaderMap, public_url: &Url) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::header::COOKIE;
+
     use super::*;
 
     #[test]

@@ -30,6 +30,7 @@ use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
 
 use super::entity_tag;
+use crate::api::access::account::AccountAccess;
 use crate::api::access::ack::AckAccess;
 use crate::api::access::session::SessionAccess;
 use crate::api::{ApiError, Gateway, RequiredRole, Viewer};
@@ -41,6 +42,7 @@ macro_rules! request {
     };
 }
 
+mod account;
 mod ack;
 mod agents;
 mod assets;
@@ -84,6 +86,7 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
 pub(super) struct Pages {
     gateway: Gateway,
     sessions: SessionAccess,
+    accounts: AccountAccess,
     ack_links: AckAccess,
     public_url: Arc<Url>,
     /// What browsers have before the paths of the routes.
@@ -95,6 +98,12 @@ pub(super) struct Pages {
     boot: Arc<str>,
 }
 
+impl Pages {
+    const fn has_sso(&self) -> bool {
+        false
+    }
+}
+
 /// All pages of the dashboard.
 pub(super) fn router(
     gateway: Gateway,
@@ -104,6 +113,7 @@ pub(super) fn router(
 ) -> Router {
     let pages = Pages {
         base: BasePath::of(&public_url),
+        accounts: gateway.new_account_access(),
         ack_links,
         sessions,
         public_url,
@@ -117,9 +127,10 @@ pub(super) fn router(
         .merge(project_path::router(
             routes::router().with_state(pages.clone()),
         ))
-        .route("/sign-in", get(sign_in::page).post(sign_in::by_token))
+        .route("/sign-in", get(sign_in::page).post(sign_in::submit))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
         .route("/sign-out", post(sign_in::out))
+        .merge(account::routes())
         .route("/assets/{name}", get(assets::serve))
         .layer(middleware::from_fn_with_state(
             pages.clone(),
@@ -418,7 +429,12 @@ mod tests {
     fn no_path_in_a_page_forgets_that_of_the_public_url() {
         let package = Path::new(env!("CARGO_MANIFEST_DIR"));
         let mut found = Vec::new();
-        for folder in ["templates/pages", "assets", "assets/status"] {
+        for folder in [
+            "templates/pages",
+            "templates/pages/account",
+            "assets",
+            "assets/status",
+        ] {
             let all = fs::read_dir(package.join(folder)).unwrap();
             let paths = all.map(|one| one.unwrap().path());
             for path in paths.filter(|path| path.is_file()) {

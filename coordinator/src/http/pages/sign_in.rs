@@ -1,4 +1,4 @@
-//! Signing in, by a token or by a link that works once, and signing out.
+//! Signing in with a password, a token or a single-use link, and signing out.
 //!
 //! Opening a link only shows a button, which the page's script presses: programs that look at
 //! links in mails and chats would use it up otherwise.
@@ -11,13 +11,16 @@ use axum::Form;
 use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::http::header::RETRY_AFTER;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
 
-use super::guard::{cookies, own_path, user};
-use super::{Pages, cookie, failed, refused, see_other};
+use super::account::form::{AccountForm, Input, render};
+use super::account::{self, code};
+use super::guard::{cookies, own_path, sign_in_path, user};
+use super::{Pages, cookie, refused, see_other};
+use crate::api::access::account::{LinkRequest, Rejection, Rejections};
 use crate::api::access::session::TokenRejected;
 use crate::http::Peer;
 
@@ -31,21 +34,35 @@ pub(super) struct Back {
     to: String,
 }
 
-/// What the form sends.
-#[derive(Deserialize)]
-pub(super) struct Given {
-    #[serde(default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Fields {
     token: String,
-    #[serde(default)]
+    email: String,
+    password: String,
+    code: Option<String>,
     to: String,
 }
 
 #[derive(Template)]
 #[template(path = "pages/sign_in.html")]
-struct SignInPage<'a> {
+struct TokenPage<'a> {
     base: &'a BasePath,
     to: &'a str,
     problem: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "pages/account/sign_in.html")]
+struct AccountPage<'a> {
+    base: &'a BasePath,
+    to: &'a str,
+    problem: &'a str,
+    form: &'a AccountForm<'a>,
+    /// `None` without single sign-on.
+    sso_query: Option<String>,
+    offers_sign_up: bool,
+    offers_reset: bool,
 }
 
 #[derive(Template)]
@@ -55,34 +72,59 @@ struct EnterPage<'a> {
     to: &'a str,
 }
 
-/// The form for a token.
 pub(super) async fn page(
     State(pages): State<Pages>,
     Query(back): Query<Back>,
     headers: HeaderMap,
 ) -> Response {
     let to = own_path(&back.to);
-    if user(&pages, &headers).is_some() {
+    if user(&pages, &headers).is_some() || account::signed_in(&pages, &headers).is_some() {
         return see_other(to);
     }
-    form(&pages, StatusCode::OK, to, "")
+    form(&pages, to, "", Rejections::default(), "")
 }
 
-/// Signs in with a token.
-pub(super) async fn by_token(
+/// Handles the token form, the password form and the code form.
+pub(super) async fn submit(
     State(pages): State<Pages>,
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
     headers: HeaderMap,
-    Form(given): Form<Given>,
+    Form(fields): Form<Fields>,
 ) -> Response {
-    let to = own_path(&given.to);
-    let rejected = |problem| form(&pages, StatusCode::UNPROCESSABLE_ENTITY, to, problem);
-    match pages.sessions.sign_in(given.token.trim()) {
+    let to = own_path(&fields.to);
+    if !fields.token.is_empty() || !offers_accounts(&pages) {
+        return by_token(&pages, peer, &headers, &fields.token, to);
+    }
+    if let Some(code) = fields.code.as_ref().filter(|_| fields.password.is_empty()) {
+        return code::submit(&pages, &headers, code, to).await;
+    }
+    match pages
+        .accounts
+        .sign_in(&fields.email, &fields.password)
+        .await
+    {
+        Ok(step) => code::proceed(&pages, &headers, step, to),
+        Err(rejections) => {
+            // The address is not logged, because users sometimes type their password into it.
+            if matches!(rejections.as_slice(), [Rejection::WrongCredentials]) {
+                tracing::info!(%peer, "sign-in rejected: wrong email address or password");
+            }
+            form(&pages, to, &fields.email, rejections, "")
+        }
+    }
+}
+
+fn by_token(pages: &Pages, peer: IpAddr, headers: &HeaderMap, token: &str, to: &str) -> Response {
+    let rejected = |problem| {
+        let page = form(pages, to, "", Rejections::default(), problem);
+        (StatusCode::UNPROCESSABLE_ENTITY, page).into_response()
+    };
+    match pages.sessions.sign_in(token.trim()) {
         Ok((token, secret)) => {
             tracing::info!(%peer, %token, "signed in with a token");
-            signed_in(&pages, &headers, &secret, to)
+            signed_in(pages, headers, &secret, to)
         }
-        Err(TokenRejected::Unknown) => not_signed_in(&pages, peer, || {
+        Err(TokenRejected::Unknown) => not_signed_in(pages, peer, || {
             tracing::info!(%peer, "sign-in rejected: unknown token");
             rejected("This token is unknown, expired or revoked.")
         }),
@@ -104,10 +146,7 @@ pub(super) async fn link(
     }
     let to = own_path(&back.to);
     let base = &pages.base;
-    match (EnterPage { base, to }).render() {
-        Ok(page) => Html(page).into_response(),
-        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
-    }
+    render(&EnterPage { base, to })
 }
 
 /// Follows a link.
@@ -128,11 +167,26 @@ pub(super) async fn by_link(
 }
 
 /// Signs out.
-pub(super) async fn out(State(pages): State<Pages>, headers: HeaderMap) -> Response {
-    for secret in cookies(&headers, &pages.public_url) {
+pub(super) async fn out(
+    State(pages): State<Pages>,
+    Query(back): Query<Back>,
+    headers: HeaderMap,
+) -> Response {
+    let secrets: Vec<&str> = cookies(&headers, &pages.public_url).collect();
+    for secret in secrets {
         pages.sessions.sign_out(secret);
+        if pages.accounts.sign_out(secret).await.is_err() {
+            let text = "The session could not be ended, so you are still signed in.";
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            return refused(
+                status,
+                "Service unavailable",
+                text,
+                "Try again in a moment.",
+            );
+        }
     }
-    let response = see_other("/sign-in");
+    let response = see_other(&sign_in_path(own_path(&back.to)));
     cookie::set(
         response,
         &pages,
@@ -163,12 +217,41 @@ fn not_signed_in(pages: &Pages, peer: IpAddr, why: impl FnOnce() -> Response) ->
     }
 }
 
-fn form(pages: &Pages, status: StatusCode, to: &str, problem: &str) -> Response {
+/// Whether anyone has an account or can get one. If not, the page asks only for a token.
+fn offers_accounts(pages: &Pages) -> bool {
+    pages.accounts.has_accounts() || pages.accounts.offers(LinkRequest::SignUp) || pages.has_sso()
+}
+
+/// The sign-in page. `rejections` belong to the password form, and `problem` to the token form.
+pub(super) fn form(
+    pages: &Pages,
+    to: &str,
+    email: &str,
+    rejections: Rejections,
+    problem: &str,
+) -> Response {
     let base = &pages.base;
-    match (SignInPage { base, to, problem }).render() {
-        Ok(page) => (status, Html(page)).into_response(),
-        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
+    if !offers_accounts(pages) {
+        return render(&TokenPage { base, to, problem });
     }
+    let inputs = [Input::Email(email), Input::CurrentPassword];
+    let form = AccountForm::new(base, "/sign-in", &inputs, "Sign in", rejections)
+        .hidden("to", to)
+        .autofocus(problem.is_empty());
+    form.respond(&AccountPage {
+        base,
+        to,
+        problem,
+        form: &form,
+        sso_query: pages.has_sso().then(|| return_query(to)),
+        offers_sign_up: pages.accounts.offers(LinkRequest::SignUp),
+        offers_reset: pages.accounts.offers(LinkRequest::PasswordReset),
+    })
+}
+
+/// The query string, with its `?`, that leads back to a local path. Empty for `/`.
+pub(super) fn return_query(to: &str) -> String {
+    sign_in_path(to).replacen("/sign-in", "", 1)
 }
 
 fn bad_link(why: LinkRefused) -> Response {

@@ -1,0 +1,105 @@
+//! Access for visitors who sign in to an account, create one, or manage their own.
+//!
+//! This module verifies passwords and codes, and applies the rate limits. The engine stores the
+//! accounts, and rejects a command if the credentials changed while they were being verified.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use vigilmon_common::account::{Account, Email, MemberRole};
+use vigilmon_common::project::Project;
+use vigilmon_common::sign_in::mail_limit::MailLimit;
+use vigilmon_common::sign_in::throttle::Throttle;
+use vigilmon_common::time::Time;
+
+use self::hasher::Hasher;
+use crate::account_mail::AccountMailer;
+use crate::api::Api;
+use crate::engine::Handle;
+use crate::metrics::HttpMetrics;
+use crate::secret::SecretKey;
+
+mod hasher;
+mod links;
+mod rejection;
+mod settings;
+mod sign_in;
+mod totp;
+
+pub(crate) use links::LinkRequest;
+pub(crate) use rejection::{Rejection, Rejections};
+pub(crate) use sign_in::{CHALLENGE_LIFETIME, NextStep};
+
+type Result<T, E = Rejections> = std::result::Result<T, E>;
+
+/// The operations of the sign-in and account pages. Clones share the rate limits.
+#[derive(Clone)]
+pub(crate) struct AccountAccess {
+    engine: Handle,
+    key: SecretKey,
+    mailer: Option<AccountMailer>,
+    sign_up: bool,
+    hasher: Hasher,
+    limits: Arc<Mutex<Limits>>,
+}
+
+#[derive(Default)]
+struct Limits {
+    attempts: Throttle,
+    mails: MailLimit,
+}
+
+/// A valid account session. Its account need not belong to any project.
+pub(crate) struct SignedIn {
+    pub(crate) account: Arc<Account>,
+    secret: String,
+}
+
+impl AccountAccess {
+    pub(in crate::api) fn new(api: &Api, mailer: Option<AccountMailer>) -> Self {
+        Self {
+            engine: api.engine.clone(),
+            key: api.key.clone(),
+            mailer,
+            sign_up: api.surroundings.sign_up,
+            hasher: Hasher::new(api.surroundings.http_connections),
+            limits: Arc::default(),
+        }
+    }
+
+    pub(crate) fn has_accounts(&self) -> bool {
+        self.engine.has_accounts()
+    }
+
+    pub(crate) fn session(&self, secret: &str) -> Option<SignedIn> {
+        Some(SignedIn {
+            account: self.engine.account_session(secret)?,
+            secret: secret.to_owned(),
+        })
+    }
+
+    /// Ends an account session. Other secrets are ignored.
+    pub(crate) async fn sign_out(&self, secret: &str) -> Result<()> {
+        Ok(self.engine.end_session(secret).await?)
+    }
+
+    pub(crate) fn memberships(&self, user: &SignedIn) -> Vec<(Arc<Project>, MemberRole)> {
+        self.engine.memberships(&user.account.email)
+    }
+
+    /// Forgets the failed attempts of a user who has completed a sign-in.
+    fn reset_attempts(&self, email: &Email) {
+        self.limits().attempts.reset(email.as_str());
+    }
+
+    fn limits(&self) -> MutexGuard<'_, Limits> {
+        self.limits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn metrics(&self) -> &HttpMetrics {
+        &self.engine.metrics().http
+    }
+
+    fn now(&self) -> Time {
+        self.engine.clock().now()
+    }
+}
