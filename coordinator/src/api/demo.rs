@@ -3,7 +3,7 @@
 use vigilmon_common::name::Region;
 use vigilmon_proto::v1;
 
-use super::{ApiError, Editor, Object, Result, error};
+use super::{ApiError, Editor, Object, Result, error, fleet};
 use crate::demo::DemoSite;
 
 pub(crate) async fn break_site(
@@ -22,6 +22,7 @@ pub(crate) async fn fix_site(ctx: &Editor, request: v1::MendDemoRequest) -> Resu
 }
 
 fn site(ctx: &Editor) -> Result<&DemoSite> {
+    fleet::require_default_project(ctx, "control the demo")?;
     let message = "the demo is not running; start the coordinator with `vigilmon up --demo`";
     ctx.demo_site().ok_or(ApiError::Unimplemented(message))
 }

@@ -10,6 +10,7 @@ mod alerting;
 mod fleet;
 mod host;
 mod incidents;
+mod projects;
 
 /// The most findings of one kind.
 const FINDINGS_MAX: usize = 50;
@@ -24,10 +25,11 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
         .map(|state| state.rows)
         .unwrap_or_default();
     let (configuration, routing) = (ctx.configuration(), ctx.routing());
+    let others = ctx.other_projects();
     let mut findings = Vec::new();
     let monitors = {
         let directory = ctx.directory();
-        findings.extend(fleet::regions(&directory));
+        findings.extend(fleet::regions(&directory, &others));
         findings.extend(fleet::agents(&directory, now));
         findings.extend(fleet::agent_tokens(&directory, now));
         findings.extend(fleet::duplicates(&directory, now));
@@ -50,6 +52,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
     let open = ctx.incidents(true);
     findings.extend(incidents::monitors(&open, monitors));
     findings.extend(incidents::incidents(&open, now));
+    findings.extend(projects::system_incidents(&others));
     Ok(v1::DiagnoseResponse {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         time: Some(timestamp(ctx.now())),

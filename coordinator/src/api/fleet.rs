@@ -5,13 +5,14 @@ use vigilmon_common::fleet::coverage;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::{Admin, Object, Result, Viewer, error, names};
-use crate::engine::{AgentState, AgentView, Directory};
-use crate::store::AgentTokenRecord;
+use super::{Admin, ApiError, Object, Result, Viewer, error, names};
+use crate::engine::{AgentState, AgentView, Directory, RegionSettings};
+use crate::store::{AgentTokenRecord, RegionRecord};
 
 mod enrollment;
 
@@ -40,6 +41,7 @@ pub(crate) async fn list_coordinators(
     ctx: &Viewer,
     _: v1::ListCoordinatorsRequest,
 ) -> Result<v1::ListCoordinatorsResponse> {
+    require_default_project(ctx, "list coordinators")?;
     let all = ctx.coordinators().await?;
     let coordinators = all.into_iter().map(coordinator_to_wire).collect();
     Ok(v1::ListCoordinatorsResponse { coordinators })
@@ -58,8 +60,11 @@ pub(crate) async fn list_regions(
     _: v1::ListRegionsRequest,
 ) -> Result<v1::ListRegionsResponse> {
     let directory = ctx.directory();
-    let regions = directory.regions().keys();
-    let regions = regions.map(|region| region_to_wire(&directory, region));
+    let mut regions: Vec<&RegionRecord> = directory.usable_regions().collect();
+    regions.sort_by_key(|record| &record.region);
+    let regions = regions
+        .into_iter()
+        .map(|region| region_to_wire(&directory, region));
     Ok(v1::ListRegionsResponse {
         regions: regions.collect(),
     })
@@ -70,8 +75,12 @@ pub(crate) async fn create_region(
     request: v1::CreateRegionRequest,
 ) -> Result<v1::Region> {
     let (region, shown) = new_region(&request)?;
-    let created = ctx.create_region(region, shown).await?;
-    Ok(region_to_wire(&ctx.directory(), &created.region))
+    let settings = RegionSettings {
+        display_name: Some(shown),
+        private: Some(request.private),
+    };
+    let created = ctx.create_region_with(region, settings).await?;
+    Ok(region_to_wire(&ctx.directory(), &created))
 }
 
 pub(crate) async fn validate_create_region(
@@ -86,24 +95,25 @@ pub(crate) async fn update_region(
     ctx: &Admin,
     request: v1::UpdateRegionRequest,
 ) -> Result<v1::Region> {
-    let region = known_region(&request.id)?;
-    let shown = display_name(&request.display_name)?;
-    let after = ctx.update_region(region, shown).await?;
-    Ok(region_to_wire(&ctx.directory(), &after.region))
+    let region = own_region(ctx, &request.id)?;
+    let after = ctx
+        .change_region(region, changed_settings(&request)?)
+        .await?;
+    Ok(region_to_wire(&ctx.directory(), &after))
 }
 
 pub(crate) async fn validate_update_region(
     _: &Admin,
     request: v1::UpdateRegionRequest,
 ) -> Result<()> {
-    display_name(&request.display_name).map(drop)
+    changed_settings(&request).map(drop)
 }
 
 pub(crate) async fn delete_region(
     ctx: &Admin,
     request: v1::DeleteRegionRequest,
 ) -> Result<v1::DeleteRegionResponse> {
-    let region = known_region(&request.id)?;
+    let region = own_region(ctx, &request.id)?;
     ctx.remove_region(region).await?;
     Ok(v1::DeleteRegionResponse {})
 }
@@ -208,9 +218,59 @@ fn new_region(request: &v1::CreateRegionRequest) -> Result<(Region, Option<Strin
     }
 }
 
-/// The ID of an existing region. A malformed ID is reported as not found.
-fn known_region(text: &str) -> Result<Region> {
-    Region::parse(text).map_err(|_| error::not_found(Object::Region, text))
+/// The ID of a region to change. A malformed ID and a shared region are reported as not found.
+fn own_region(ctx: &Viewer, text: &str) -> Result<Region> {
+    let region = Region::parse(text).map_err(|_| error::not_found(Object::Region, text))?;
+    if !ctx.directory().is_shared(&region) {
+        return Ok(region);
+    }
+    Err(ApiError::NotFound {
+        object: Object::Region,
+        reference: region.to_string(),
+        message: format!(
+            "`{region}` is a shared region; only operators can change it, in project `{DEFAULT_PROJECT}`"
+        ),
+    })
+}
+
+/// The settings that the request's update mask selects. An empty mask selects the display name.
+fn changed_settings(request: &v1::UpdateRegionRequest) -> Result<RegionSettings> {
+    let paths = request
+        .update_mask
+        .as_ref()
+        .map_or(&[][..], |mask| &mask.paths);
+    let selects = |field: &str| paths.iter().any(|path| path == field);
+    let mut problems = Problems::none();
+    if paths
+        .iter()
+        .any(|path| !["display_name", "private"].contains(&path.as_str()))
+    {
+        problems.add(
+            "update_mask",
+            "contains an unknown field",
+            "use display_name or private",
+        );
+    }
+    let shown =
+        (paths.is_empty() || selects("display_name")).then(|| display_name(&request.display_name));
+    if !problems.is_empty() {
+        return Err(error::merge_problems(problems, shown.transpose()).into());
+    }
+    Ok(RegionSettings {
+        display_name: shown.transpose()?,
+        private: selects("private").then_some(request.private),
+    })
+}
+
+/// Restricts an action that concerns the whole installation to the `default` project.
+pub(super) fn require_default_project(ctx: &Viewer, action: &str) -> Result<()> {
+    if ctx.project() == DEFAULT_PROJECT {
+        return Ok(());
+    }
+    Err(ApiError::Denied {
+        message: format!("only project `{DEFAULT_PROJECT}` can {action}"),
+        hint: "use a token of that project",
+    })
 }
 
 fn display_name(text: &str) -> Result<Option<String>> {
@@ -226,16 +286,14 @@ fn display_name(text: &str) -> Result<Option<String>> {
     })
 }
 
-fn region_to_wire(directory: &Directory, region: &Region) -> v1::Region {
-    let agents = directory.agents().values();
-    let good = agents.filter(|a| a.record.region == *region && a.record.revoked_at.is_none());
-    let (connected, lost): (Vec<_>, Vec<_>) = good.partition(|a| a.session.is_some());
+fn region_to_wire(directory: &Directory, record: &RegionRecord) -> v1::Region {
+    let (agents_connected, agents_lost) = directory.agent_counts(&record.region);
     v1::Region {
-        id: region.to_string(),
-        display_name: directory.display_name(region),
-        agents_connected: count(connected.len()),
-        agents_lost: count(lost.len()),
-        private: false,
+        id: record.region.to_string(),
+        display_name: directory.display_name(&record.region),
+        agents_connected,
+        agents_lost,
+        private: record.private || !record.project.is_default(),
     }
 }
 
@@ -262,6 +320,7 @@ fn agent_to_wire(directory: &Directory, agent: &AgentView) -> v1::Agent {
         AgentState::Connected => v1::AgentState::Connected,
         AgentState::Lost => v1::AgentState::Lost,
     };
+    let rejected = directory.rejected_by(agent);
     let faults = agent.health.iter().flat_map(|health| &health.faults);
     v1::Agent {
         id: agent.record.id.to_string(),
@@ -271,15 +330,14 @@ fn agent_to_wire(directory: &Directory, agent: &AgentView) -> v1::Agent {
         since: Some(timestamp(agent.record.revoked_at.unwrap_or(agent.since))),
         build: agent.record.build.clone(),
         monitors: count(agent.monitors),
-        rejected: agent
-            .rejected
+        rejected: rejected
             .iter()
             .take(REJECTED_MAX)
             .map(|reject| rejected_to_wire(directory, reject))
             .collect(),
         faults: faults.map(Into::into).collect(),
         token: agent.record.token.to_string(),
-        rejected_total: count(agent.rejected.len()),
+        rejected_total: count(rejected.len()),
         warning: String::new(),
     }
 }

@@ -102,6 +102,9 @@ pub struct Directory {
     regions: BTreeMap<Region, RegionRecord>,
     /// The regions of `default` that this project can use. Empty in `default` itself.
     shared_regions: Arc<BTreeMap<Region, RegionRecord>>,
+    /// The directory of `default`, which has the agents of the shared regions. It is locked after this
+    /// one, so never read another project's directory while holding the lock of `default`.
+    shared_agents: Option<SharedDirectory>,
     agents: BTreeMap<AgentId, AgentView>,
     agent_tokens: HashMap<[u8; 32], AgentTokenRecord>,
     api_tokens: HashMap<[u8; 32], ApiTokenRecord>,
@@ -344,6 +347,23 @@ impl Directory {
         self.shared_regions = shared;
     }
 
+    pub(crate) fn set_shared_agents(&mut self, default: SharedDirectory) {
+        self.shared_agents = Some(default);
+    }
+
+    /// Whether the region belongs to `default` and this other project can use it.
+    pub(crate) fn is_shared(&self, region: &Region) -> bool {
+        self.shared_regions.contains_key(region)
+    }
+
+    /// Reads the directory that has the region's agents. For a shared region, this is `default`'s.
+    pub(crate) fn in_region<T>(&self, region: &Region, read: impl FnOnce(&Self) -> T) -> T {
+        match &self.shared_agents {
+            Some(default) if self.is_shared(region) => read(&default.read()),
+            Some(_) | None => read(self),
+        }
+    }
+
     pub(crate) fn put_region(&mut self, region: RegionRecord) {
         self.entries.add(Key::Region(region.region.clone()));
         self.regions.insert(region.region.clone(), region);
@@ -421,6 +441,41 @@ impl Directory {
         &self.agents
     }
 
+    /// The name of an agent of the project or of a shared region.
+    pub(crate) fn agent_name(&self, id: AgentId) -> Option<Name> {
+        if let Some(own) = self.agents.get(&id) {
+            return Some(own.record.name.clone());
+        }
+        let default = self.shared_agents.as_ref()?.read();
+        let record = &default.agents.get(&id)?.record;
+        self.is_shared(&record.region).then(|| record.name.clone())
+    }
+
+    /// The numbers of connected and of disconnected agents in an own or shared region.
+    pub(crate) fn agent_counts(&self, region: &Region) -> (u32, u32) {
+        self.in_region(region, |owner| {
+            let agents = owner.agents.values();
+            let agents = agents.filter(|agent| agent.record.region == *region);
+            agents.fold((0, 0), |(connected, lost), agent| match agent.state() {
+                AgentState::Connected => (connected + 1, lost),
+                AgentState::Lost => (connected, lost + 1),
+                AgentState::Revoked => (connected, lost),
+            })
+        })
+    }
+
+    pub(crate) fn connected_agents(&self, region: &Region) -> u32 {
+        self.agent_counts(region).0
+    }
+
+    /// The monitors of this project that an agent cannot check. An agent in a shared region also
+    /// reports the monitors of other projects, which must not be shown here.
+    pub(crate) fn rejected_by<'a>(&self, agent: &'a AgentView) -> Vec<&'a Reject> {
+        let all = agent.rejected.iter();
+        all.filter(|reject| self.monitors.contains_key(&reject.monitor))
+            .collect()
+    }
+
     /// An agent of this region with a session.
     #[must_use]
     pub fn connected_agent(&self, region: &Region) -> Option<&AgentView> {
@@ -429,14 +484,19 @@ impl Directory {
             .find(|a| a.record.region == *region && a.session.is_some())
     }
 
-    /// The regions with a connected agent, or one that is only restarting.
+    /// The own and shared regions with a connected agent, or one that is only restarting.
     pub(crate) fn regions_with_agents(&self, now: Time) -> BTreeSet<Region> {
         let good = self
             .agents
             .values()
             .filter(|a| a.record.revoked_at.is_none());
         let here = good.filter(|a| a.session.is_some() || now.since(a.since) < LOST_AFTER);
-        here.map(|a| a.record.region.clone()).collect()
+        let mut regions: BTreeSet<Region> = here.map(|a| a.record.region.clone()).collect();
+        if let Some(default) = &self.shared_agents {
+            let theirs = default.read().regions_with_agents(now).into_iter();
+            regions.extend(theirs.filter(|region| self.is_shared(region)));
+        }
+        regions
     }
 
     /// An agent of this region with a session that can make such a check; else why there is none.
@@ -533,7 +593,8 @@ impl Directory {
         let evidence = last.and_then(|last| last.evidence.as_mut());
         let regions = evidence.into_iter().flat_map(|it| &mut it.regions);
         for region in regions.filter(|region| region.standing == Standing::Abstaining) {
-            if let Some(why) = self.why_unchecked(monitor, &region.region, &region.agents) {
+            let why = |owner: &Self| owner.why_unchecked(monitor, &region.region, &region.agents);
+            if let Some(why) = self.in_region(&region.region, why) {
                 region.because = why;
             }
         }
@@ -558,13 +619,9 @@ impl Directory {
 
     /// Says in views why a region has no vote where its agents cannot check the monitor.
     pub(crate) fn explain(&self, views: &mut HashMap<MonitorId, View>) {
-        let connected = self.agents.values().filter(|a| a.session.is_some());
-        for agent in connected {
-            for reject in &agent.rejected {
-                if let Some(view) = views.get_mut(&reject.monitor) {
-                    unjudged::note_reject(view, &agent.record.region, reject);
-                }
-            }
+        self.note_rejects(views);
+        if let Some(default) = &self.shared_agents {
+            default.read().note_rejects(views);
         }
         for (monitor, view) in views {
             let kind = self.monitors.get(monitor).map(|monitor| &monitor.spec.kind);
@@ -573,10 +630,22 @@ impl Directory {
             };
             let silent = view.regions.iter_mut();
             for region in silent.filter(|region| region.standing == Standing::Abstaining) {
-                let why = self.agent_for(&region.region, kind).err();
+                let why = |owner: &Self| owner.agent_for(&region.region, kind).err();
+                let why = self.in_region(&region.region, why);
                 if let Some(why) = why.filter(|why| why.code == ReasonCode::AgentCapability) {
                     region.because.clone_from(&why.text);
                     region.reason = Some(why);
+                }
+            }
+        }
+    }
+
+    fn note_rejects(&self, views: &mut HashMap<MonitorId, View>) {
+        let connected = self.agents.values().filter(|a| a.session.is_some());
+        for agent in connected {
+            for reject in &agent.rejected {
+                if let Some(view) = views.get_mut(&reject.monitor) {
+                    unjudged::note_reject(view, &agent.record.region, reject);
                 }
             }
         }

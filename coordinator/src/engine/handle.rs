@@ -32,6 +32,7 @@ mod uptime;
 pub(crate) use answers::Answers;
 pub use answers::{CheckRow, CheckTarget};
 pub(crate) use door::HandedOver;
+pub(crate) use observe::ProjectSummary;
 pub use past::IncidentPlace;
 pub use status_pages::Standing;
 pub use uptime::{UptimeLately, Watched};

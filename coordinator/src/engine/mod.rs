@@ -49,9 +49,10 @@ pub use directory::{
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
+pub(crate) use fleet::RegionSettings;
 pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_DEFAULT, OVERLAP_MAX};
-pub(crate) use handle::HandedOver;
 pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, Standing, UptimeLately, Watched};
+pub(crate) use handle::{HandedOver, ProjectSummary};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
 pub use start::{Options, start, start_with};

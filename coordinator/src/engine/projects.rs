@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
 use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::name::Region;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
@@ -199,6 +200,31 @@ impl Projects {
         }
     }
 
+    /// The project that owns the region, if it exists.
+    pub(crate) fn region_owner(&self, region: &Region) -> Option<ProjectId> {
+        let owner = self.owner(&Key::Region(region.clone()));
+        let exists = owner.directory.read().regions().contains_key(region);
+        exists.then_some(owner.id)
+    }
+
+    /// Fails if another project owns the region. The error does not name that project.
+    pub(crate) fn check_region_id(
+        &self,
+        project: ProjectId,
+        region: &Region,
+    ) -> Result<(), CommandError> {
+        if self
+            .region_owner(region)
+            .is_none_or(|owner| owner == project)
+        {
+            return Ok(());
+        }
+        Err(CommandError::Refused {
+            message: format!("region `{region}` belongs to another project"),
+            hint: "choose another region ID".to_owned(),
+        })
+    }
+
     /// Fails if another project uses the page's slug or custom domain. The error does not name it.
     pub(crate) fn check_unique(&self, page: &StatusPage) -> Result<(), CommandError> {
         let other = |key| Some(self.owner(&key)).filter(|owner| owner.id != page.project);
@@ -229,6 +255,10 @@ impl Projects {
     }
 
     fn insert(&self, project: Arc<ProjectState>) {
+        if !project.id.is_default() {
+            let default = self.0.default.directory.clone();
+            project.directory.write().set_shared_agents(default);
+        }
         let mut all = self.write();
         let name = project.settings().name.to_string();
         all.by_name.insert(name, Arc::clone(&project));

@@ -1,20 +1,16 @@
 //! The start of the engine: what was stored becomes owners, what was stored and not yet applied is
 //! applied, effects included.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{AgentStatus, Constants};
 use vigilmon_common::fleet::budget::Budgets;
-use vigilmon_common::fleet::presence::Presence;
-use vigilmon_common::fleet::quarantine::Quarantine;
 use vigilmon_common::fleet::system;
-use vigilmon_common::incident::{IncidentLog, Subject};
+use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::Monitor;
-use vigilmon_common::name::Region;
-use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
@@ -25,9 +21,9 @@ use super::command::owner_of;
 use super::context::{EngineContext, Notifier, RowIds};
 use super::dispatch::Dispatch;
 use super::events::Events;
-use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments};
+use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments, stored_quarantines};
 use super::handle::{Answers, Handle};
-use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntime};
+use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
 use super::janitor;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
 use super::projects::Projects;
@@ -95,10 +91,10 @@ pub async fn start_with(
         }
     }
     let senders = start_owners(&context, &state, options.owners.max(1), tasks);
-    let quarantine = Quarantine::new(constants.quarantine, state.incidents.values());
+    let quarantined = stored_quarantines(&context);
     for owner in senders.iter() {
         owner
-            .send(ShardMessage::Quarantined(quarantine.regions()))
+            .send(ShardMessage::Quarantined(quarantined.clone()))
             .await?;
     }
     tell_start(&senders, &context, statuses).await?;
@@ -111,10 +107,9 @@ pub async fn start_with(
     let fleet = fleet(
         &context,
         (&senders, &heartbeats),
-        (assignments, quarantine),
+        assignments,
         &state,
         &options,
-        now,
     );
     tasks.spawn(
         "fleet owner",
@@ -241,7 +236,7 @@ async fn start_heartbeats(
     context: &EngineContext,
     state: &State,
     options: &Options,
-    told: watch::Sender<Option<OwnDowntime>>,
+    told: watch::Sender<Option<OwnDowntimes>>,
     tasks: &Supervisor,
 ) -> anyhow::Result<Heartbeats> {
     let (mailbox, messages) = mpsc::channel(heartbeats::MAILBOX);
@@ -336,10 +331,9 @@ async fn replay(
 fn fleet(
     context: &EngineContext,
     (senders, heartbeats): (&Arc<[mpsc::Sender<ShardMessage>]>, &Heartbeats),
-    (assignments, quarantine): (Assignments, Quarantine),
+    assignments: Assignments,
     state: &State,
     options: &Options,
-    now: Time,
 ) -> Fleet {
     let mut system: BTreeMap<String, IncidentLog> = BTreeMap::new();
     for (cause, &generation) in &state.generations {
@@ -350,36 +344,12 @@ fn fleet(
             system.entry(cause).or_default().open = Some(open.clone());
         }
     }
-    let open = system.values().filter_map(|one| one.open.as_ref());
-    let lost = open.filter(|i| i.reason.code == ReasonCode::RegionLost);
-    let lost = lost.filter_map(|i| match &i.subject {
-        Subject::System(facts) => Region::parse(&facts.about).ok(),
-        Subject::Monitor(_) => None,
-    });
-    let mut presence = Presence::new(now, lost);
-    let mut monitored: HashMap<Region, u32> = HashMap::new();
-    for monitor in state.monitors.values().filter(|m| !m.paused) {
-        for region in &monitor.spec.regions {
-            *monitored.entry(region.clone()).or_default() += 1;
-        }
-    }
-    for (region, &count) in &monitored {
-        // Nothing can follow: a start is quiet.
-        presence.on(
-            region,
-            vigilmon_common::fleet::presence::Input::Monitors(count),
-            now,
-        );
-    }
     Fleet::new(
         context.clone(),
         Arc::clone(senders),
         heartbeats.mailbox.clone(),
         assignments,
-        presence,
-        quarantine,
         system,
-        monitored,
         options.public_url.clone(),
     )
 }

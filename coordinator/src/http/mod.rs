@@ -15,6 +15,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use url::Url;
+use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::public_url::BasePath;
 
 use crate::api::Gateway;
@@ -229,9 +230,14 @@ async fn metrics(
     State((gateway, health)): State<(Gateway, Health)>,
     headers: HeaderMap,
 ) -> Response {
-    if gateway.authenticate(&headers).is_err() {
+    let Ok(caller) = gateway.authenticate(&headers) else {
         let text = "metrics require an API token: send `Authorization: Bearer vtk_…`\n";
         return (StatusCode::UNAUTHORIZED, text).into_response();
+    };
+    if caller.project() != DEFAULT_PROJECT {
+        let text =
+            "these metrics require a token of project `default`; use /api/v1/metrics instead\n";
+        return (StatusCode::FORBIDDEN, text).into_response();
     }
     metrics_text(State(health), headers).await
 }

@@ -18,6 +18,9 @@ use super::{
 };
 use crate::store::DeliveryResult;
 
+/// The `region` label for all regions of other projects. It is not a valid region ID.
+const OTHER_REGIONS: &str = "(other)";
+
 /// The engine's state at the time of a scrape.
 #[derive(Default)]
 pub(crate) struct Snapshot {
@@ -26,6 +29,8 @@ pub(crate) struct Snapshot {
     pub(crate) open_incidents: Vec<(Scope, Severity)>,
     /// Every region, including those without agents.
     pub(crate) regions: BTreeMap<String, AgentCounts>,
+    /// The regions of other projects, whose names are not exported.
+    pub(crate) other_regions: BTreeSet<String>,
     /// The names of all channels.
     pub(crate) channels: BTreeSet<String>,
     pub(crate) lateness: Duration,
@@ -53,6 +58,7 @@ impl Metrics {
         // Held until the end, so that a concurrent scrape cannot see a partial update.
         let mut exported = self.exported();
         self.set_totals(snapshot);
+        self.merge_other_regions(&mut exported.regions, &snapshot.other_regions);
         self.export_regions(&mut exported.regions, &snapshot.regions);
         self.export_channels(&mut exported.channels, &snapshot.channels);
         self.render()
@@ -85,6 +91,28 @@ impl Metrics {
             .set(saturate(snapshot.check_now_refused));
         self.check_now_undelivered
             .set(saturate(snapshot.check_now_undelivered));
+    }
+
+    /// Moves the results that these regions have counted since the last scrape to one shared label.
+    fn merge_other_regions(&self, exported: &mut BTreeSet<String>, regions: &BTreeSet<String>) {
+        if regions.is_empty() {
+            return;
+        }
+        for outcome in OutcomeKind::ALL {
+            let labels = |region: &str| ResultLabels {
+                region: region.to_owned(),
+                outcome: outcome.as_str(),
+            };
+            let mut count = 0;
+            for region in regions.intersection(exported) {
+                count += self.results.get_or_create(&labels(region)).get();
+                self.results.remove(&labels(region));
+            }
+            self.results
+                .get_or_create(&labels(OTHER_REGIONS))
+                .inc_by(count);
+        }
+        exported.retain(|region| !regions.contains(region));
     }
 
     fn export_regions(
@@ -203,6 +231,27 @@ mod tests {
         }
         for name in ["removed", "never-scraped", "renamed"] {
             assert!(!text.contains(&format!("\"{name}\"")), "{name}: {text}");
+        }
+    }
+
+    #[test]
+    fn results_from_regions_of_other_projects_are_counted_without_their_names() {
+        let metrics = Metrics::new();
+        let snapshot = Snapshot {
+            other_regions: ["lab".to_owned(), "office".to_owned()].into(),
+            ..with("eu", "team")
+        };
+        for total in [5, 10] {
+            metrics.count_results("lab", "up", 2);
+            metrics.count_results("office", "up", 3);
+            let text = metrics.render_snapshot(&snapshot);
+            let sample =
+                format!("vigilmon_results_total{{region=\"(other)\",outcome=\"up\"}} {total}\n");
+            assert!(text.contains(&sample), "{text}");
+            assert!(
+                !text.contains("\"lab\"") && !text.contains("office"),
+                "{text}"
+            );
         }
     }
 

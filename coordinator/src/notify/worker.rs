@@ -394,9 +394,13 @@ impl Worker {
         }
     }
 
+    /// The channel's label in the metrics. Only channels of `default` have one.
     fn name(&self, channel: ChannelId) -> Option<String> {
         let channel = self.shared.channels.channel(channel)?;
-        Some(channel.name.as_str().to_owned())
+        channel
+            .project
+            .is_default()
+            .then(|| channel.name.to_string())
     }
 
     fn count(&self, records: &[DeliveryRecord]) {

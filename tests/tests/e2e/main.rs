@@ -46,6 +46,7 @@ mod openapi;
 mod outbound_proxy;
 mod pages;
 mod ping;
+mod project_regions;
 mod projects;
 mod promises;
 mod provisioning;

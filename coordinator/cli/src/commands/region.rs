@@ -1,7 +1,7 @@
 //! `vigilmon region …`
 
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
@@ -19,7 +19,7 @@ pub(crate) enum RegionCommand {
     List,
     /// Add a region before its first agent connects
     Add(AddArgs),
-    /// Set the display name of a region
+    /// Set the display name of a region, or make it private or shared
     Set(SetArgs),
     /// Remove a region that no monitor, agent or agent token uses
     Remove(Id),
@@ -72,16 +72,26 @@ pub(crate) struct AddArgs {
         hide_default_value = true
     )]
     display_name: String,
+    /// Hide the region from other projects. Only regions of `default` are shared otherwise
+    #[arg(long)]
+    private: bool,
 }
 
 /// What changes.
 #[derive(Args, Debug)]
+#[command(group(ArgGroup::new("settings").required(true).multiple(true)))]
 pub(crate) struct SetArgs {
     /// Region ID
     name: String,
     /// Name shown in notifications and on web pages. Use '' to derive it from the ID
-    #[arg(long, value_name = "TEXT")]
-    display_name: String,
+    #[arg(long, value_name = "TEXT", group = "settings")]
+    display_name: Option<String>,
+    /// Hide a region of `default` from other projects
+    #[arg(long, group = "settings", conflicts_with = "shared")]
+    private: bool,
+    /// Let all projects use a region of `default`
+    #[arg(long, group = "settings")]
+    shared: bool,
 }
 
 /// A region by id.
@@ -119,11 +129,15 @@ pub(crate) async fn run(
             }
             Ok(exit::DONE)
         }
-        RegionCommand::Add(AddArgs { name, display_name }) => {
+        RegionCommand::Add(AddArgs {
+            name,
+            display_name,
+            private,
+        }) => {
             let (id, display_name) = (name.clone(), display_name.clone());
             let request = v1::CreateRegionRequest {
                 project: client.project.clone(),
-                private: false,
+                private: *private,
                 id,
                 display_name,
             };
@@ -131,18 +145,7 @@ pub(crate) async fn run(
             let text = format!("added {}, shown as {}", made.id, made.display_name);
             Ok(done(format, &text, &to_json(&made)))
         }
-        RegionCommand::Set(SetArgs { name, display_name }) => {
-            let (id, display_name) = (name.clone(), display_name.clone());
-            let request = v1::UpdateRegionRequest {
-                project: client.project.clone(),
-                id,
-                display_name,
-                ..Default::default()
-            };
-            let region = client.fleet().update_region(request).await?.into_inner();
-            let text = format!("{} is shown as {}", region.id, region.display_name);
-            Ok(done(format, &text, &to_json(&region)))
-        }
+        RegionCommand::Set(args) => set(args, client, format).await,
         RegionCommand::Remove(Id { name }) => {
             let request = v1::DeleteRegionRequest {
                 project: client.project.clone(),
@@ -164,10 +167,39 @@ pub(crate) async fn run(
     }
 }
 
+async fn set(args: &SetArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let sets_access = args.private || args.shared;
+    let mut request = v1::UpdateRegionRequest {
+        project: client.project.clone(),
+        id: args.name.clone(),
+        display_name: args.display_name.clone().unwrap_or_default(),
+        private: args.private,
+        update_mask: None,
+    };
+    let paths = &mut request.update_mask.get_or_insert_default().paths;
+    paths.extend(
+        args.display_name
+            .is_some()
+            .then(|| "display_name".to_owned()),
+    );
+    paths.extend(sets_access.then(|| "private".to_owned()));
+    let region = client.fleet().update_region(request).await?.into_inner();
+    let access = match (sets_access, region.private) {
+        (false, _) => "",
+        (true, true) => "private and ",
+        (true, false) => "shared and ",
+    };
+    let text = format!("{} is {access}shown as {}", region.id, region.display_name);
+    Ok(done(format, &text, &to_json(&region)))
+}
+
 fn row(region: &v1::Region) -> [String; 4] {
     [
         region.id.clone(),
-        region.display_name.clone(),
+        match region.private {
+            true => format!("{} (private)", region.display_name),
+            false => region.display_name.clone(),
+        },
         region.agents_connected.to_string(),
         region.agents_lost.to_string(),
     ]
@@ -179,5 +211,6 @@ fn to_json(region: &v1::Region) -> Value {
         "display_name": region.display_name,
         "agents_connected": region.agents_connected,
         "agents_lost": region.agents_lost,
+        "private": region.private,
     })
 }

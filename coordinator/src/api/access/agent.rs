@@ -41,9 +41,14 @@ impl AgentAccess {
         pub(crate) async fn backfill(region: &Region, results: Vec<CheckResult>) -> Result<(), CommandError>;
     }
 
+    /// Access to the project in which the token's agents are registered.
+    pub(crate) fn for_token(&self, token: &AgentTokenRecord) -> Self {
+        Self(self.engine().in_project_of(token.project))
+    }
+
     /// Drops the fences of agents that are no longer registered.
     pub(crate) fn forget_removed(&self, fences: &mut Fences) {
-        let directory = self.engine().directory().read();
-        fences.forget_removed(|agent| directory.agents().contains_key(&agent));
+        let registered = self.engine().all_agents();
+        fences.forget_removed(|agent| registered.contains(&agent));
     }
 }

@@ -49,7 +49,8 @@ fn requested_change(
 ) -> Result<RegionChange> {
     let existing = |id: &str| {
         let region = Region::parse(id).ok();
-        let region = region.filter(|region| on.regions.contains_key(region));
+        let region = region
+            .filter(|region| on.regions.contains_key(region) || on.shared_regions.contains(region));
         region.ok_or_else(|| error::not_found(Object::Region, id))
     };
     match (request.old_region.as_str(), request.new_region.as_str()) {

@@ -11,7 +11,9 @@ use vigilmon_common::time::Time;
 
 use super::{Admin, Operator};
 use crate::api::{ApiError, Result, Surroundings};
-use crate::engine::{AgentView, CommandError, NewApiToken, NewInvitation};
+use crate::engine::{
+    AgentView, CommandError, NewApiToken, NewInvitation, ProjectSummary, RegionSettings,
+};
 use crate::store::{
     AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
 };
@@ -49,8 +51,8 @@ impl Admin {
     }
 
     commands! {
-        create_region(region: Region, display_name: Option<String>) -> RegionRecord;
-        update_region(region: Region, display_name: Option<String>) -> RegionRecord;
+        create_region_with(region: Region, settings: RegionSettings) -> RegionRecord;
+        change_region(region: Region, settings: RegionSettings) -> RegionRecord;
         remove_region(region: Region) -> ();
         revoke_agent(reference: &str) -> Box<AgentView>;
         create_agent_token_for(
@@ -83,6 +85,7 @@ impl Operator {
 
     delegate! {
         pub(in crate::api) fn stores() -> &Stores;
+        pub(in crate::api) fn other_projects() -> Vec<ProjectSummary>;
         pub(in crate::api) fn accounts() -> Vec<Arc<Account>>;
         pub(in crate::api) fn memberships(email: &Email) -> Vec<(Arc<Project>, MemberRole)>;
     }

@@ -9,6 +9,7 @@ use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, StatusPageId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::session::assignment::Reject;
 
 use crate::engine::{AgentView, Directory, PublicPage};
 use crate::store::RegionRecord;
@@ -40,8 +41,13 @@ impl Resources<'_> {
         pub(crate) fn regions() -> &BTreeMap<Region, RegionRecord>;
         pub(crate) fn usable_region_ids() -> Vec<Region>;
         pub(crate) fn shared_region_ids() -> Vec<Region>;
+        pub(crate) fn agent_name(id: AgentId) -> Option<Name>;
         pub(crate) fn display_name(region: &Region) -> String;
         pub(crate) fn agents() -> &BTreeMap<AgentId, AgentView>;
+    }
+
+    pub(crate) fn rejected_by<'a>(&self, agent: &'a AgentView) -> Vec<&'a Reject> {
+        self.0.rejected_by(agent)
     }
 
     pub(crate) fn has_ping_key(&self) -> bool {

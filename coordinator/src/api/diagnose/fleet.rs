@@ -12,7 +12,7 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{FINDINGS_MAX, finding, or_ok};
-use crate::engine::{AgentView, Directory};
+use crate::engine::{AgentView, Directory, ProjectSummary};
 
 /// How an agent that is gone comes back. The unit has the same name in every package.
 const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
@@ -20,12 +20,17 @@ const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon
 /// How long before an agent token expires `doctor` starts to warn.
 const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
 
-pub(super) fn regions(directory: &Directory) -> Vec<Finding> {
+/// The regions of `default`, with the monitors of all projects.
+pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<Finding> {
     let mut watched: BTreeMap<&Region, usize> = BTreeMap::new();
     for monitor in directory.monitors().filter(|m| !m.paused) {
         for region in &monitor.spec.regions {
             *watched.entry(region).or_default() += 1;
         }
+    }
+    let shared = others.iter().flat_map(|project| &project.shared_regions);
+    for (region, count) in shared.filter(|(_, count)| **count > 0) {
+        *watched.entry(region).or_default() += count;
     }
     let empty = watched
         .iter()
@@ -62,7 +67,7 @@ pub(super) fn regions(directory: &Directory) -> Vec<Finding> {
     };
     or_ok(
         "regions",
-        empty.chain(idle_regions(directory)).collect(),
+        empty.chain(idle_regions(directory, others)).collect(),
         well,
     )
 }
@@ -82,7 +87,10 @@ pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
         );
         return vec![finding("agents", FindingLevel::Warn, text, &remedy)];
     }
-    let found = good.iter().flat_map(|agent| of_agent(agent, now)).collect();
+    let found = good
+        .iter()
+        .flat_map(|agent| of_agent(directory, agent, now))
+        .collect();
     or_ok(
         "agents",
         found,
@@ -150,8 +158,12 @@ pub(super) fn duplicates(directory: &Directory, now: Time) -> Vec<Finding> {
 }
 
 /// Regions that no monitor uses.
-fn idle_regions(directory: &Directory) -> impl Iterator<Item = Finding> {
-    let used: BTreeSet<&Region> = directory.monitors().flat_map(|m| &m.spec.regions).collect();
+fn idle_regions<'a>(
+    directory: &'a Directory,
+    others: &'a [ProjectSummary],
+) -> impl Iterator<Item = Finding> {
+    let mut used: BTreeSet<&Region> = directory.monitors().flat_map(|m| &m.spec.regions).collect();
+    used.extend(others.iter().flat_map(|it| it.shared_regions.keys()));
     let has_monitors = !used.is_empty();
     let idle = directory
         .regions()
@@ -173,7 +185,7 @@ fn idle_regions(directory: &Directory) -> impl Iterator<Item = Finding> {
     })
 }
 
-fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
+fn of_agent(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding> {
     let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
     let name = format!("{} in {}", agent.record.name, agent.record.region);
     if agent.session.is_none() {
@@ -201,8 +213,8 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
         ),
     };
     let mut found: Vec<_> = faults.map(finding).collect();
-    let denied = agent
-        .rejected
+    let rejected = directory.rejected_by(agent);
+    let denied = rejected
         .iter()
         .filter(|r| r.why == RejectWhy::AddressDenied);
     let denied = denied.count();
@@ -216,7 +228,7 @@ fn of_agent(agent: &AgentView, now: Time) -> Vec<Finding> {
              loopback or link-local addresses",
         ));
     }
-    let others = agent.rejected.len() - denied;
+    let others = rejected.len() - denied;
     if others > 0 {
         let others = counted(others, "monitor");
         let text = format!("{name} cannot check {others}");

@@ -217,6 +217,10 @@ impl Planner<'_> {
                 self.twice(&at, region.as_str());
                 continue;
             }
+            if self.input.on.shared_regions.contains(&region) {
+                self.out.unchanged += 1;
+                continue;
+            }
             let former = existing.get(&region).cloned();
             let record = RegionRecord {
                 region,

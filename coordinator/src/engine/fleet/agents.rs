@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vigilmon_common::decide::AgentStatus;
-use vigilmon_common::fleet::presence;
 use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
@@ -12,13 +11,43 @@ use vigilmon_common::session::assignment::Snapshot;
 use vigilmon_common::time::Time;
 
 use super::assign::Reassigned;
-use super::{Failure, ProjectFleet};
-use crate::engine::command::{Arrival, CommandError};
-use crate::engine::directory::AgentView;
+use super::{Failure, Fleet, ProjectFleet};
+use crate::engine::command::{Arrival, CommandError, owner_of};
+use crate::engine::directory::{AgentView, Key};
 use crate::engine::dispatch::ToAgent;
+use crate::engine::owner::{AgentStatusChange, ShardMessage};
 use crate::store::{AgentRecord, Change};
 
+impl Fleet {
+    /// The periodic work: reassigns the monitors of lost agents, and reviews the system incidents.
+    pub(super) async fn tick(&mut self) -> anyhow::Result<()> {
+        self.follow_clock();
+        self.forget_removed_projects().await;
+        let now = self.context.clock.now();
+        // Reassigning here and not in `disconnect` moves nothing when all sessions close together.
+        for region in self.assignments.outdated_regions(now) {
+            let owner = self.context.projects.owner(&Key::Region(region.clone()));
+            let mut fleet = self.in_project(owner);
+            let reassigned = fleet.reassign_region(&region, now);
+            if !reassigned.changes.is_empty() {
+                store(fleet.commit(reassigned.changes.clone()).await)?;
+                fleet.announce(reassigned).await;
+            }
+        }
+        for project in self.health.with_agents() {
+            let mut fleet = self.in_project(project);
+            store(fleet.record_departures(now).await)?;
+            store(fleet.remove_departed(now).await)?;
+            store(fleet.review_clock_skew(now).await)?;
+        }
+        store(self.review_presence(now).await)?;
+        store(self.review_quarantine(now).await)?;
+        store(self.look_for_unjudged(now).await)
+    }
+}
+
 impl ProjectFleet<'_> {
+    /// Opens the session of an agent in one of the project's own regions.
     pub(crate) async fn connect(
         &mut self,
         arrival: Arrival,
@@ -30,6 +59,7 @@ impl ProjectFleet<'_> {
             let directory = self.directory.read();
             let token = directory.agent_token_by_id(arrival.token);
             token.is_none_or(|t| t.revoked_at.is_some())
+                || !directory.regions().contains_key(&arrival.region)
         };
         if revoked {
             return Err(CommandError::Refused {
@@ -165,38 +195,55 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// What time alone brings: lost agents lose their share, lost regions are told.
-    pub(super) async fn tick(&mut self) -> anyhow::Result<()> {
-        self.follow_clock();
-        let now = self.context.clock.now();
-        // Reassigning here and not in `disconnect` moves nothing when all sessions close together.
-        for region in self.assignments.outdated_regions(now) {
-            let reassigned = self.reassign_region(&region, now);
-            if !reassigned.changes.is_empty() {
-                store(self.commit(reassigned.changes.clone()).await)?;
-                self.announce(reassigned).await;
-            }
-        }
-        store(self.record_departures(now).await)?;
-        store(self.remove_departed(now).await)?;
-        store(self.review_clock_skew(now).await)?;
-        let effects = self.presence.due(now);
-        store(self.presence_effects(effects, now).await)?;
-        store(self.review_quarantine(now).await)?;
-        store(self.look_for_unjudged(now).await)
-    }
-
+    /// Reassigns all monitors of one of the project's own regions, including those of other projects.
     pub(super) fn reassign_region(&mut self, region: &Region, now: Time) -> Reassigned {
-        let monitors: Vec<Arc<Monitor>> = {
-            let directory = self.directory.read();
-            directory
-                .monitors()
-                .filter(|m| m.spec.regions.contains(region))
-                .cloned()
-                .collect()
+        let projects = match self.project.id.is_default() {
+            true => self.context.projects.all(),
+            false => vec![Arc::clone(&self.project)],
         };
+        let mut monitors: Vec<Arc<Monitor>> = Vec::new();
+        for project in projects {
+            let directory = project.directory.read();
+            let all = directory.monitors();
+            monitors.extend(all.filter(|m| m.spec.regions.contains(region)).cloned());
+        }
         self.assignments
             .reassign_region(region, monitors.iter().map(Arc::as_ref), now)
+    }
+
+    /// Sends a reassignment to the shard owners, and then to the agents.
+    pub(super) async fn announce(&mut self, reassigned: Reassigned) {
+        let mut changes: Vec<Vec<AgentStatusChange>> =
+            self.owners.iter().map(|_| Vec::new()).collect();
+        for change in reassigned.moved {
+            let owner = owner_of(change.monitor, self.owners.len());
+            changes[owner].push(change);
+        }
+        for (owner, changes) in self.owners.iter().zip(changes) {
+            if !changes.is_empty() {
+                // Sending fails only while the engine is stopping.
+                let _ = owner.send(ShardMessage::AgentStatus(changes)).await;
+            }
+        }
+        for (agent, delta) in reassigned.deltas {
+            self.update_monitor_count(agent);
+            self.context.dispatch.delta(agent, delta);
+        }
+        self.changed();
+    }
+
+    /// The agent can belong to another project than the monitors that were reassigned.
+    fn update_monitor_count(&self, agent: AgentId) {
+        let Some(region) = self.assignments.region_of(agent) else {
+            return;
+        };
+        let owner = self.context.projects.owner(&Key::Region(region.clone()));
+        if let Some(view) = owner.directory.write().agents_mut().get_mut(&agent) {
+            view.monitors = self.assignments.count(agent);
+        }
+        if owner.id != self.project.id {
+            owner.notify_pages();
+        }
     }
 
     pub(super) async fn tell_agent_status(&mut self, agent: AgentId, status: AgentStatus) {
@@ -206,19 +253,6 @@ impl ProjectFleet<'_> {
             ..Reassigned::default()
         })
         .await;
-    }
-
-    pub(super) async fn presence_of(&mut self, region: &Region, now: Time) -> Result<(), Failure> {
-        let connected = {
-            let directory = self.directory.read();
-            let here = |a: &&AgentView| a.record.region == *region && a.session.is_some();
-            directory.agents().values().filter(here).count()
-        };
-        let count = u32::try_from(connected).unwrap_or(u32::MAX);
-        let effects = self
-            .presence
-            .on(region, presence::Input::Agents(count), now);
-        self.presence_effects(effects, now).await
     }
 }
 

@@ -30,6 +30,11 @@ impl ProjectFleet<'_> {
         if plan.is_empty() {
             return Ok(());
         }
+        for save in &plan.regions {
+            self.context
+                .projects
+                .check_region_id(self.project.id, &save.now.region)?;
+        }
         for save in &plan.status_pages {
             self.context.projects.check_unique(&save.now)?;
         }

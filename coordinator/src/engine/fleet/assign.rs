@@ -195,6 +195,10 @@ impl Assignments {
         }
     }
 
+    pub(super) fn region_of(&self, agent: AgentId) -> Option<&Region> {
+        self.agents.get(&agent)?.region.as_ref()
+    }
+
     /// How many monitors an agent has to check.
     pub(crate) fn count(&self, agent: AgentId) -> usize {
         self.agents.get(&agent).map_or(0, |of| of.set.len())

@@ -1,4 +1,4 @@
-//! The `clock_off` system incident, which is open while an agent's clock is skewed.
+//! The `clock_off` system incident, which is open in an agent's project while its clock is skewed.
 //!
 //! [`vigilmon_common::fleet::skew`] decides which clocks are skewed.
 
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::{self, Reading, Skew};
-use vigilmon_common::fleet::system::cause_key;
+use vigilmon_common::fleet::system::Cause;
 use vigilmon_common::id::AgentId;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
@@ -32,15 +32,18 @@ impl ProjectFleet<'_> {
             .map(|(_, skew)| skew.began(self.skew_new_from))
             .max();
         if let Some(cause) = skew::cause(skewed) {
-            self.skew_unknown_until = Duration::ZERO;
-            return self.keep_system(cause, joined, now).await;
+            self.health().skew_unknown_until = Duration::ZERO;
+            let project = self.project.id;
+            return self
+                .keep_system(Cause { project, ..cause }, joined, now)
+                .await;
         }
         // Skew is not stored, so agents need time to report it again after a start.
-        if self.context.clock.monotonic() < self.skew_unknown_until {
+        if self.context.clock.monotonic() < self.health().skew_unknown_until {
             return Ok(());
         }
-        let key = cause_key(ReasonCode::ClockOff, skew::ABOUT);
-        self.close_system(&key, now).await
+        self.resolve_cause(ReasonCode::ClockOff, skew::ABOUT, now)
+            .await
     }
 
     /// Includes agents that have only just disconnected, so that a restart does not resolve the incident.

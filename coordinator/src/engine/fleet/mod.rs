@@ -5,7 +5,7 @@
 //! assignments that it changes, and only then told: to the directory, to the shard owners, to the
 //! agents. Shard owners are told before agents, so that no result comes before its status.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +13,9 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::fleet::presence::{Presence, WARM_UP};
-use vigilmon_common::fleet::quarantine::Quarantine;
-use vigilmon_common::fleet::unjudged::Watch;
+use vigilmon_common::fleet::presence::WARM_UP;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::IncidentLog;
-use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::ClockSteps;
 
@@ -26,7 +23,7 @@ use super::audit;
 use super::command::{CommandError, Object, not_found, owner_of};
 use super::context::EngineContext;
 use super::directory::SharedDirectory;
-use super::heartbeats::{HeartbeatMessage, OwnDowntime};
+use super::heartbeats::{HeartbeatMessage, OwnDowntimes};
 use super::owner::ShardMessage;
 use super::projects::ProjectState;
 use crate::store::Change;
@@ -39,10 +36,12 @@ pub(crate) mod assign;
 mod channels;
 mod clock_skew;
 mod departed;
+mod health;
 mod heartbeats;
 mod monitors;
 mod own_downtime;
 mod ping_urls;
+mod presence;
 mod project_removal;
 mod projects;
 mod provision;
@@ -62,10 +61,13 @@ pub use accounts::NewInvitation;
 pub(crate) use accounts::check_member_quota;
 pub use api_tokens::NewApiToken;
 pub(crate) use apply::plan_changes;
+pub(crate) use health::stored_quarantines;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
 pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};
+pub(crate) use regions::RegionSettings;
 
 use assign::Assignments;
+use health::Health;
 
 /// Messages that may wait for the fleet owner; senders wait beyond.
 pub(crate) const MAILBOX: usize = 1024;
@@ -116,55 +118,38 @@ pub(crate) struct Fleet {
     owners: Arc<[mpsc::Sender<ShardMessage>]>,
     heartbeats: mpsc::Sender<HeartbeatMessage>,
     assignments: Assignments,
-    presence: Presence,
-    quarantine: Quarantine,
-    unjudged: Watch,
-    /// When [`Self::unjudged`] was last asked.
+    health: Health,
+    /// When the monitors that cannot be evaluated were last reviewed.
     looked_at: Time,
-    /// The monotonic time until which a `clock_off` incident from before the start stays open.
-    skew_unknown_until: Duration,
     /// A skew that was confirmed before this time may date from before the start.
     skew_new_from: Time,
     steps: ClockSteps,
     /// System incidents, by cause.
     system: BTreeMap<String, IncidentLog>,
-    /// Monitors that are not paused, by region.
-    monitored: HashMap<Region, u32>,
     public_url: String,
 }
 
 impl Fleet {
     /// Takes what the start made.
-    #[expect(
-        clippy::too_many_arguments,
-        reason = "one call, at the start, that fills each field"
-    )]
     pub(crate) fn new(
         context: EngineContext,
         owners: Arc<[mpsc::Sender<ShardMessage>]>,
         heartbeats: mpsc::Sender<HeartbeatMessage>,
         assignments: Assignments,
-        presence: Presence,
-        quarantine: Quarantine,
         system: BTreeMap<String, IncidentLog>,
-        monitored: HashMap<Region, u32>,
         public_url: String,
     ) -> Self {
         let now = context.clock.now();
         Self {
-            unjudged: Watch::new(now),
+            health: Health::load(&context),
             looked_at: now,
-            skew_unknown_until: context.clock.monotonic() + WARM_UP,
             skew_new_from: now + WARM_UP,
             steps: ClockSteps::new(Arc::clone(&context.clock)),
             context,
             owners,
             heartbeats,
             assignments,
-            presence,
-            quarantine,
             system,
-            monitored,
             public_url,
         }
     }
@@ -173,7 +158,7 @@ impl Fleet {
     pub(crate) async fn run(
         mut self,
         mut mailbox: mpsc::Receiver<Command>,
-        mut downtime: watch::Receiver<Option<OwnDowntime>>,
+        mut downtime: watch::Receiver<Option<OwnDowntimes>>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
         // What the start found counts as news.
@@ -196,10 +181,10 @@ impl Fleet {
                 Ok(()) = downtime.changed() => {
                     let known = downtime.borrow_and_update().clone();
                     if let Some(known) = known {
-                        agents::store(self.in_default().own_downtime(known).await)?;
+                        agents::store(self.own_downtime(known).await)?;
                     }
                 }
-                _ = tick.tick() => self.in_default().tick().await?,
+                _ = tick.tick() => self.tick().await?,
                 _ = prune.tick() => agents::store(self.in_default().prune_accounts().await)?,
             }
         }
@@ -222,8 +207,7 @@ impl Fleet {
         let (_, Some(by_millis)) = self.steps.now() else {
             return;
         };
-        self.presence.clock_set(by_millis);
-        self.unjudged.clock_set(by_millis);
+        self.health.clock_set(by_millis);
         self.assignments.clock_set(by_millis);
         self.looked_at = self.looked_at.moved(by_millis);
         for project in self.context.projects.all() {

@@ -1,10 +1,8 @@
 //! Commands on monitors.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
-use vigilmon_common::fleet::presence;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
@@ -14,11 +12,10 @@ use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
-use super::assign::Reassigned;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
-use crate::engine::command::{Actor, CommandError, Object, not_found, owner_of, same_version};
-use crate::engine::owner::{AgentStatusChange, ShardMessage};
+use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::owner::ShardMessage;
 use crate::engine::trust::TargetPolicy;
 use crate::store::Change;
 use crate::tls::client_certificate;
@@ -159,64 +156,6 @@ impl ProjectFleet<'_> {
         Ok(monitor)
     }
 
-    /// Tells shard owners, then agents, what a reassignment moved.
-    pub(super) async fn announce(&mut self, reassigned: Reassigned) {
-        let mut changes: Vec<Vec<AgentStatusChange>> =
-            self.owners.iter().map(|_| Vec::new()).collect();
-        for change in reassigned.moved {
-            let owner = owner_of(change.monitor, self.owners.len());
-            changes[owner].push(change);
-        }
-        for (owner, changes) in self.owners.iter().zip(changes) {
-            if !changes.is_empty() {
-                // An error says that the engine stops.
-                let _ = owner.send(ShardMessage::AgentStatus(changes)).await;
-            }
-        }
-        let mut directory = self.directory.write();
-        for (agent, delta) in reassigned.deltas {
-            if let Some(view) = directory.agents_mut().get_mut(&agent) {
-                view.monitors = self.assignments.count(agent);
-            }
-            self.context.dispatch.delta(agent, delta);
-        }
-        drop(directory);
-        self.changed();
-    }
-
-    /// Keeps count of what each region has to watch, as monitors come, change and go.
-    pub(super) async fn count_monitors<'a>(
-        &mut self,
-        changed: impl IntoIterator<Item = (Option<&'a Monitor>, Option<&'a Monitor>)>,
-        now: Time,
-    ) -> Result<(), Failure> {
-        let mut moved = BTreeSet::new();
-        for (now_is, was) in changed {
-            let (after, before) = (watching(now_is), watching(was));
-            for region in after.iter().filter(|r| !before.contains(r)) {
-                *self.monitored.entry(region.clone()).or_default() += 1;
-                moved.insert(region.clone());
-            }
-            for region in before.iter().filter(|r| !after.contains(r)) {
-                let count = self.monitored.entry(region.clone()).or_default();
-                *count = count.saturating_sub(1);
-                moved.insert(region.clone());
-            }
-        }
-        for region in moved {
-            self.tell_presence_monitors(&region, now).await?;
-        }
-        Ok(())
-    }
-
-    async fn tell_presence_monitors(&mut self, region: &Region, now: Time) -> Result<(), Failure> {
-        let count = self.monitored.get(region).copied().unwrap_or_default();
-        let effects = self
-            .presence
-            .on(region, presence::Input::Monitors(count), now);
-        self.presence_effects(effects, now).await
-    }
-
     fn check(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
         let directory = self.directory.read();
         let regions: Vec<Region> = directory.usable_region_ids();
@@ -236,11 +175,4 @@ impl ProjectFleet<'_> {
         same_version(etag, found.version, Object::Monitor, reference)?;
         Ok(found)
     }
-}
-
-/// The regions that watch a monitor; none while it is paused.
-fn watching(monitor: Option<&Monitor>) -> &[Region] {
-    monitor
-        .filter(|m| !m.paused)
-        .map_or(&[], |m| &m.spec.regions)
 }

@@ -1,31 +1,43 @@
-//! The system incident of our own downtime: open while heartbeats are listed whose ping may be missing
-//! through it. Who joins is added without a message of its own.
+//! The `own_downtime` system incident of each project. It is open while it lists a heartbeat whose ping
+//! may have been lost during a coordinator downtime. Further heartbeats are added without a notification.
 
 use vigilmon_common::duration;
-use vigilmon_common::fleet::system::{Cause, cause_key};
+use vigilmon_common::fleet::system::Cause;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::{Failure, ProjectFleet};
-use crate::engine::heartbeats::OwnDowntime;
+use super::{Failure, Fleet};
+use crate::engine::heartbeats::{OwnDowntime, OwnDowntimes};
 
 /// What the incident is about.
 const ABOUT: &str = "coordinator";
 
-impl ProjectFleet<'_> {
-    /// What is listed has changed.
-    pub(super) async fn own_downtime(&mut self, known: OwnDowntime) -> Result<(), Failure> {
+impl Fleet {
+    /// Applies a change of the listed heartbeats.
+    pub(super) async fn own_downtime(&mut self, all: OwnDowntimes) -> Result<(), Failure> {
         let now = self.context.clock.now();
-        let key = cause_key(ReasonCode::OwnDowntime, ABOUT);
-        let Some(cause) = cause(&known) else {
-            return self.close_system(&key, now).await;
-        };
-        self.keep_system(cause, known.joined, now).await
+        for project in self.context.projects.all() {
+            let known = all.get(&project.id);
+            let cause = known.and_then(|known| cause(project.id, known));
+            let mut fleet = self.in_project(project);
+            match cause {
+                Some(cause) => {
+                    let joined = known.and_then(|known| known.joined);
+                    fleet.keep_system(cause, joined, now).await?;
+                }
+                None => {
+                    fleet
+                        .resolve_cause(ReasonCode::OwnDowntime, ABOUT, now)
+                        .await?
+                }
+            }
+        }
+        Ok(())
     }
 }
 
-fn cause(known: &OwnDowntime) -> Option<Cause> {
+fn cause(project: ProjectId, known: &OwnDowntime) -> Option<Cause> {
     let downtime = known.downtime?;
     let (from, to) = (downtime.from, downtime.to);
     let count = match known.names.len() {
@@ -52,7 +64,7 @@ fn cause(known: &OwnDowntime) -> Option<Cause> {
         summary,
         affected: known.names.clone(),
         since: from,
-        project: ProjectId::DEFAULT,
+        project,
     })
 }
 

@@ -1,118 +1,329 @@
-//! Quarantined and blind regions: counted here, committed as incidents, then told to the shard owners.
+//! Quarantined and blind regions. The shard owners are updated after the incident is committed.
+//!
+//! A region's state is decided once, and stored as an incident of the project that owns the region.
+//! Monitors of untrusted projects do not count toward the quarantine of a shared region. Each other
+//! project that uses the region gets an incident of its own, which has no effect on that state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use vigilmon_common::decide::Status;
 use vigilmon_common::fleet::quarantine::{Effect, Failing, Seen, Sight};
-use vigilmon_common::fleet::system::{self, Cause, cause_key};
+use vigilmon_common::fleet::system::{self, Cause};
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
-use super::{Failure, ProjectFleet};
+use super::health::{ProjectHealth, REPORTS_PER_TICK};
+use super::{Failure, Fleet, ProjectFleet};
+use crate::engine::directory::Key;
 use crate::engine::owner::ShardMessage;
+use crate::engine::projects::ProjectState;
 use crate::store::Change;
 
 const CODE: ReasonCode = ReasonCode::RegionQuarantined;
+/// Stands for the name of another project's monitor, which the region's owner must not see.
+const UNNAMED: &str = "";
 
-impl ProjectFleet<'_> {
-    pub(super) async fn review_quarantine(&mut self, now: Time) -> Result<(), Failure> {
-        let effects = self.judge_regions(now);
-        if effects.is_empty() {
-            return Ok(());
+/// A monitor that fails in one region while the other regions see it up.
+struct Outvoted {
+    monitor: Arc<Monitor>,
+    region: Region,
+    since: Time,
+}
+
+type ByProject = BTreeMap<ProjectId, Vec<Outvoted>>;
+
+/// What a project's incident reports about a region.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum Reported {
+    Blind,
+    /// The names of the project's monitors that have failed there.
+    Quarantined(BTreeSet<String>),
+}
+
+impl Reported {
+    pub(super) fn of(incident: &Incident) -> Self {
+        match &incident.subject {
+            Subject::System(facts) if !incident.named.is_empty() => {
+                Self::Quarantined(facts.affected.iter().cloned().collect())
+            }
+            Subject::System(_) | Subject::Monitor(_) => Self::Blind,
         }
-        for (region, effect) in effects {
-            let shown = self.directory.read().display_name(&region);
-            let cause = |summary, affected, since| Cause {
-                code: CODE,
-                about: region.to_string(),
-                summary,
-                affected,
-                since,
-                project: ProjectId::DEFAULT,
-            };
-            match effect {
-                Effect::Quarantined(names) => {
-                    let summary = format!(
-                        "{shown} is quarantined: {} failed there while up in the other regions",
-                        counted(names.len(), "monitor")
-                    );
-                    self.save_quarantine(cause(summary, names, now), vec![region.clone()], now)
-                        .await?;
-                }
-                Effect::Blind(lasted) => {
-                    let names = self.unknown_in(&region);
-                    let unknown = match names.len() {
-                        0 => String::new(),
-                        1 => "; 1 monitor is unknown".to_owned(),
-                        count => format!("; {count} monitors are unknown"),
-                    };
-                    let summary =
-                        format!("{shown} is blind: its reference targets are unreachable{unknown}");
-                    self.save_quarantine(cause(summary, names, now - lasted), Vec::new(), now)
-                        .await?;
-                }
-                Effect::Over => {
-                    self.close_system(&cause_key(CODE, region.as_str()), now)
-                        .await?
-                }
+    }
+}
+
+impl Fleet {
+    pub(super) async fn review_quarantine(&mut self, now: Time) -> Result<(), Failure> {
+        let outvoted = self.outvoted();
+        let mut changed = false;
+        for owner in self.health.with_agents() {
+            for (region, effect) in self.evaluate_regions(&owner, &outvoted, now) {
+                changed = true;
+                let mut fleet = self.in_project(Arc::clone(&owner));
+                fleet.quarantine_effect(&region, effect, now).await?;
             }
         }
-        self.tell_quarantined().await;
-        Ok(())
+        if changed {
+            self.tell_quarantined().await;
+        }
+        self.report_shared_regions(&outvoted, now).await
     }
 
     pub(super) async fn tell_quarantined(&self) {
+        let regions = self.health.quarantined();
         for owner in self.owners.iter() {
-            // An error says that the engine stops.
-            let _ = owner
-                .send(ShardMessage::Quarantined(self.quarantine.regions()))
-                .await;
+            // Sending fails only while the engine is stopping.
+            let _ = owner.send(ShardMessage::Quarantined(regions.clone())).await;
         }
     }
 
-    fn judge_regions(&mut self, now: Time) -> Vec<(Region, Effect)> {
-        let directory = self.directory.read();
-        let mut regions: BTreeMap<&Region, Seen<'_>> = BTreeMap::new();
-        for (region, &count) in self.fleet.monitored.iter().filter(|(_, count)| **count > 0) {
-            regions.entry(region).or_default().monitors = count as usize;
-        }
-        // One that checks nothing never finds out that it is blind.
-        for agent in directory
-            .agents()
-            .values()
-            .filter(|agent| agent.session.is_some() && agent.monitors > 0)
-        {
-            if let Some(seen) = regions.get_mut(&agent.record.region) {
-                let faults = agent
-                    .health
-                    .as_ref()
-                    .map_or(&[][..], |health| &health.faults);
-                seen.sight = seen
-                    .sight
-                    .max(Some(Sight::of(faults, now.since(agent.since))));
-            }
-        }
-        for (&id, outvoted) in self.context.outvoted.read().iter() {
-            let Some(monitor) = directory.monitor_by_id(id) else {
+    fn outvoted(&self) -> ByProject {
+        let mut all = ByProject::new();
+        // A copy, because shard owners must not wait for the directories.
+        let cached = self.context.outvoted.read().clone();
+        for (id, regions) in cached {
+            let project = self.context.projects.owner(&Key::Monitor(id));
+            let Some(monitor) = project.directory.read().monitor_by_id(id).cloned() else {
                 continue;
             };
-            let (name, host) = (monitor.spec.name.as_str(), monitor.spec.kind.host());
-            for one in outvoted {
-                if let Some(seen) = regions.get_mut(&one.region) {
-                    seen.failures.push(Failing {
-                        name,
-                        host,
-                        since: one.since,
-                    });
+            let found = regions.into_iter().map(|one| Outvoted {
+                monitor: Arc::clone(&monitor),
+                region: one.region,
+                since: one.since,
+            });
+            all.entry(project.id).or_default().extend(found);
+        }
+        all
+    }
+
+    /// Evaluates the regions that a project owns.
+    fn evaluate_regions(
+        &mut self,
+        owner: &Arc<ProjectState>,
+        outvoted: &ByProject,
+        now: Time,
+    ) -> Vec<(Region, Effect)> {
+        let monitors = self.counted_monitors(owner);
+        let mut regions: BTreeMap<&Region, Seen<'_>> = BTreeMap::new();
+        for (region, &count) in &monitors {
+            // A region with no monitors that count must still be able to recover.
+            regions.entry(region).or_default().monitors = count.max(1);
+        }
+        let directory = owner.directory.read();
+        // An agent without monitors cannot detect that it is blind.
+        let agents = directory.agents().values();
+        for agent in agents.filter(|agent| agent.session.is_some() && agent.monitors > 0) {
+            if let Some(seen) = regions.get_mut(&agent.record.region) {
+                let faults = agent.health.as_ref().map_or(&[][..], |it| &it.faults);
+                let sight = Sight::of(faults, now.since(agent.since));
+                seen.sight = seen.sight.max(Some(sight));
+            }
+        }
+        let counts = |project: ProjectId| {
+            project == owner.id
+                || (owner.id.is_default() && self.context.projects.get(project).settings().trusted)
+        };
+        let counting = outvoted.iter().filter(|(project, _)| counts(**project));
+        for one in counting.flat_map(|(_, found)| found) {
+            let is_own = directory.regions().contains_key(&one.region);
+            if let Some(seen) = regions.get_mut(&one.region).filter(|_| is_own) {
+                let spec = &one.monitor.spec;
+                seen.failures.push(Failing {
+                    name: match one.monitor.project == owner.id {
+                        true => spec.name.as_str(),
+                        false => UNNAMED,
+                    },
+                    host: spec.kind.host(),
+                    since: one.since,
+                });
+            }
+        }
+        let monotonic = self.context.clock.monotonic();
+        self.health.of(owner).quarantine.on(regions, monotonic)
+    }
+
+    /// The regions in use, each with the number of monitors that count toward its quarantine. This
+    /// includes the shared regions that the project uses, because the number of regions limits how
+    /// many can be quarantined.
+    fn counted_monitors(&mut self, owner: &Arc<ProjectState>) -> BTreeMap<Region, usize> {
+        let own = self.health.of(owner).used_regions();
+        let mut all: BTreeMap<_, _> = own.map(|(region, n)| (region.clone(), n)).collect();
+        if !owner.id.is_default() {
+            return all;
+        }
+        let directory = owner.directory.read();
+        let others = self.health.projects.values();
+        for other in others.filter(|it| it.project.id != owner.id) {
+            let is_trusted = other.project.settings().trusted;
+            for (region, count) in other.used_regions() {
+                let count = if is_trusted { count } else { 0 };
+                if let Some(total) = all.get_mut(region) {
+                    *total += count;
+                } else if directory.regions().contains_key(region) {
+                    all.insert(region.clone(), count);
                 }
             }
         }
-        self.fleet
-            .quarantine
-            .on(regions, self.fleet.context.clock.monotonic())
+        all
+    }
+
+    /// Makes the incidents of the other projects follow the state of the shared regions.
+    async fn report_shared_regions(
+        &mut self,
+        outvoted: &ByProject,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let impaired = self.impaired_shared_regions();
+        let others = self.health.projects.values();
+        let due: Vec<_> = others
+            .filter(|it| !it.project.id.is_default())
+            .filter(|it| !impaired.is_empty() || !it.reported.is_empty())
+            .filter_map(|health| {
+                let outvoted = outvoted.get(&health.project.id);
+                let wanted = health.to_report(&impaired, outvoted.map_or(&[], Vec::as_slice));
+                (wanted != health.reported).then(|| (Arc::clone(&health.project), wanted))
+            })
+            .take(REPORTS_PER_TICK)
+            .collect();
+        for (project, wanted) in due {
+            self.in_project(project).report_shared(wanted, now).await?;
+        }
+        Ok(())
+    }
+
+    /// The regions of `default` that are blind or quarantined, and whether each is quarantined.
+    fn impaired_shared_regions(&mut self) -> BTreeMap<Region, bool> {
+        let default = self.context.projects.default_project();
+        let quarantine = &self.health.of(default).quarantine;
+        let quarantined = quarantine.regions();
+        let directory = default.directory.read();
+        let impaired = directory.regions().keys().filter(|r| quarantine.is_told(r));
+        impaired
+            .map(|region| (region.clone(), quarantined.contains(region)))
+            .collect()
+    }
+}
+
+impl ProjectHealth {
+    fn to_report(
+        &self,
+        impaired: &BTreeMap<Region, bool>,
+        outvoted: &[Outvoted],
+    ) -> BTreeMap<Region, Reported> {
+        let report = |(region, _): (&Region, usize)| {
+            if !*impaired.get(region)? {
+                return Some((region.clone(), Reported::Blind));
+            }
+            // The list only grows, so that the resolution shows what the incident was about.
+            let mut names = match self.reported.get(region) {
+                Some(Reported::Quarantined(names)) => names.clone(),
+                Some(Reported::Blind) | None => BTreeSet::new(),
+            };
+            let failing = outvoted.iter().filter(|one| one.region == *region);
+            names.extend(failing.map(|one| one.monitor.spec.name.to_string()));
+            Some((region.clone(), Reported::Quarantined(names)))
+        };
+        self.used_regions().filter_map(report).collect()
+    }
+}
+
+impl ProjectFleet<'_> {
+    async fn quarantine_effect(
+        &mut self,
+        region: &Region,
+        effect: Effect,
+        now: Time,
+    ) -> Result<(), Failure> {
+        match effect {
+            Effect::Quarantined(mut names) => {
+                names.retain(|name| name != UNNAMED);
+                self.report_quarantined(region, names, now).await
+            }
+            Effect::Blind(lasted) => self.report_blind(region, now - lasted, now).await,
+            Effect::Over => self.resolve_cause(CODE, region.as_str(), now).await,
+        }
+    }
+
+    async fn report_shared(
+        &mut self,
+        wanted: BTreeMap<Region, Reported>,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let before = std::mem::replace(&mut self.health().reported, wanted.clone());
+        for region in before.keys().filter(|r| !wanted.contains_key(*r)) {
+            self.resolve_cause(CODE, region.as_str(), now).await?;
+        }
+        for (region, report) in wanted {
+            match (before.get(&region), report) {
+                (Some(Reported::Blind), Reported::Blind) => {}
+                (_, Reported::Blind) => self.report_blind(&region, now, now).await?,
+                // An incident that was resolved manually stays resolved.
+                (Some(Reported::Quarantined(_)), Reported::Quarantined(_))
+                    if !self.is_open(CODE, region.as_str()) => {}
+                (_, Reported::Quarantined(names)) => {
+                    let names = names.into_iter().collect();
+                    self.report_quarantined(&region, names, now).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn report_quarantined(
+        &mut self,
+        region: &Region,
+        names: Vec<String>,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let shown = self.directory.read().display_name(region);
+        let failed = match names.len() {
+            0 => "monitors of other projects".to_owned(),
+            count => counted(count, "monitor"),
+        };
+        let summary =
+            format!("{shown} is quarantined: {failed} failed there while up in the other regions");
+        let cause = self.region_cause(region, summary, names, now);
+        self.save_quarantine(cause, vec![region.clone()], now).await
+    }
+
+    async fn report_blind(
+        &mut self,
+        region: &Region,
+        since: Time,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let shown = self.directory.read().display_name(region);
+        let names = self.unknown_in(region);
+        let unknown = match names.len() {
+            0 => String::new(),
+            1 => "; 1 monitor is unknown".to_owned(),
+            count => format!("; {count} monitors are unknown"),
+        };
+        let summary = format!("{shown} is blind: its reference targets are unreachable{unknown}");
+        let cause = self.region_cause(region, summary, names, since);
+        self.save_quarantine(cause, Vec::new(), now).await
+    }
+
+    fn region_cause(
+        &self,
+        region: &Region,
+        summary: String,
+        affected: Vec<String>,
+        since: Time,
+    ) -> Cause {
+        Cause {
+            code: CODE,
+            about: region.to_string(),
+            summary,
+            affected,
+            since,
+            project: self.project.id,
+        }
     }
 
     fn unknown_in(&self, region: &Region) -> Vec<String> {
@@ -126,26 +337,28 @@ impl ProjectFleet<'_> {
             .collect()
     }
 
-    /// Opens or revises a region's incident. A start reads from `named` whether the region abstains.
+    /// Opens or revises a region's incident. `named` records whether the region abstains.
     async fn save_quarantine(
         &mut self,
         cause: Cause,
         named: Vec<Region>,
         now: Time,
     ) -> Result<(), Failure> {
-        let key = cause.key();
+        let (key, epoch) = (cause.key(), self.context.epoch);
         let open = self.system.get(&key).and_then(|log| log.open.as_ref());
-        // From blind to quarantined, or back, is news.
+        // A change between blind and quarantined needs a new notification.
         if open.is_some_and(|open| open.named != named) {
             self.close_system(&key, now).await?;
         }
-        let incidents = self.fleet.system.entry(key.clone()).or_default();
+        let incidents = self.system.entry(key.clone()).or_default();
         if let Some(open) = &mut incidents.open {
-            system::revise(open, cause);
+            if !system::revise(open, cause) {
+                return Ok(());
+            }
             let revised = open.clone();
             return self.save_revised(revised).await;
         }
-        let mut opened = *system::open(incidents, cause, self.fleet.context.epoch, now);
+        let mut opened = *system::open(incidents, cause, epoch, now);
         opened.named = named;
         incidents.open = Some(opened.clone());
         let first = vec![Change::PutGeneration(key, incidents.generation)];

@@ -1,9 +1,10 @@
 //! Commands on regions.
 //!
-//! A region is a name that monitors, agents and tokens use: it is forgotten only when none of them
-//! does. Its display name is what people read in messages and on pages.
+//! A region belongs to the project that created it, and its ID is unique across all projects. It can be
+//! removed only when no monitor, agent or agent token uses it.
 
 use vigilmon_common::name::Region;
+use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
 use super::{Failure, ProjectFleet};
@@ -13,42 +14,51 @@ use crate::store::{Change, RegionRecord};
 
 /// Most users of a region that a refusal names.
 const NAMED_MAX: usize = 5;
+const UNASSIGN_ELSEWHERE: &str =
+    "remove the region from the monitors of those projects (`--project NAME region unassign`)";
+
+/// The settings of a region to change. `None` keeps a setting.
+#[derive(Debug, Default)]
+pub(crate) struct RegionSettings {
+    /// `Some(None)` derives the display name from the ID.
+    pub(crate) display_name: Option<Option<String>>,
+    pub(crate) private: Option<bool>,
+}
 
 impl ProjectFleet<'_> {
-    /// Names a region unless it is known.
+    /// Creates a region unless this project already owns it.
     pub(crate) async fn add_region(&mut self, by: &Actor, region: Region) -> Result<(), Failure> {
         if self.directory.read().regions().contains_key(&region) {
             return Ok(());
         }
-        let record = RegionRecord {
-            region,
-            display_name: None,
-            created_at: self.context.clock.now(),
-            project: self.project.id,
-            private: false,
-        };
-        self.save_region(by, "region.add", record).await
+        self.context
+            .projects
+            .check_region_id(self.project.id, &region)?;
+        self.create_region(by, region, RegionSettings::default())
+            .await
+            .map(drop)
     }
 
     pub(crate) async fn create_region(
         &mut self,
         by: &Actor,
         region: Region,
-        display_name: Option<String>,
+        settings: RegionSettings,
     ) -> Result<RegionRecord, Failure> {
-        if self.directory.read().regions().contains_key(&region) {
+        if self.context.projects.region_owner(&region).is_some() {
             let name = region.to_string();
             let object = Object::Region;
             return Err(CommandError::Exists { object, name }.into());
         }
         let record = RegionRecord {
             region,
-            display_name,
+            display_name: settings.display_name.flatten(),
             created_at: self.context.clock.now(),
             project: self.project.id,
-            private: false,
+            private: self.project.id.is_default() && settings.private == Some(true),
         };
-        self.save_region(by, "region.add", record.clone()).await?;
+        self.save_region(by, "region.add", None, record.clone())
+            .await?;
         Ok(record)
     }
 
@@ -56,12 +66,36 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         region: Region,
-        display_name: Option<String>,
+        settings: RegionSettings,
     ) -> Result<RegionRecord, Failure> {
-        let mut record = self.known_region(&region)?;
-        if record.display_name != display_name {
+        let former = self.known_region(&region)?;
+        let mut record = former.clone();
+        if let Some(display_name) = settings.display_name {
             record.display_name = display_name;
-            self.save_region(by, "region.set", record.clone()).await?;
+        }
+        match (self.project.id.is_default(), settings.private) {
+            (true, Some(private)) => record.private = private,
+            (false, Some(false)) => {
+                return Err(CommandError::Refused {
+                    message: "only regions of the `default` project can be shared".to_owned(),
+                    hint: String::new(),
+                }
+                .into());
+            }
+            (false, Some(true)) | (_, None) => {}
+        }
+        if record.private
+            && let Some(users) = self.use_by_other_projects(&region)
+        {
+            return Err(CommandError::Refused {
+                message: format!("region {region} is in use by {users}"),
+                hint: UNASSIGN_ELSEWHERE.to_owned(),
+            }
+            .into());
+        }
+        if record != former {
+            self.save_region(by, "region.set", Some(&former), record.clone())
+                .await?;
         }
         Ok(record)
     }
@@ -94,12 +128,17 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         action: &str,
+        former: Option<&RegionRecord>,
         record: RegionRecord,
     ) -> Result<(), Failure> {
         let now = self.context.clock.now();
         let object = format!("region {}", record.region);
         let shown = record.display_name.as_deref();
-        let detail = shown.map_or_else(String::new, |shown| format!("display name {shown}"));
+        let mut detail = Vec::from_iter(shown.map(|shown| format!("display name {shown}")));
+        if record.private != former.is_some_and(|former| former.private) {
+            detail.push(if record.private { "private" } else { "shared" }.to_owned());
+        }
+        let detail = detail.join(", ");
         let changes = vec![
             Change::PutRegion(record.clone()),
             audit::entry(by, action, &object, record.region.as_str(), &detail, now),
@@ -110,8 +149,37 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Refuses while something names the region, and says what.
+    /// Such as `3 monitors in projects acme, globex`. Only operators see this, because only regions of
+    /// `default` are shared.
+    fn use_by_other_projects(&self, region: &Region) -> Option<String> {
+        let (mut monitors, mut names) = (0, Vec::new());
+        let all = self.context.projects.all();
+        for project in all
+            .iter()
+            .filter(|it| self.project.id.is_default() && !it.id.is_default())
+        {
+            let directory = project.directory.read();
+            let users = directory
+                .monitors()
+                .filter(|m| m.spec.regions.contains(region));
+            let count = users.count();
+            if count > 0 {
+                monitors += count;
+                names.push(project.settings().name.to_string());
+            }
+        }
+        (monitors > 0).then(|| {
+            format!(
+                "{} in {}",
+                counted(monitors, "monitor"),
+                some("project", &names)
+            )
+        })
+    }
+
+    /// Fails with a list of everything that uses the region.
     fn unused(&self, region: &Region, now: Time) -> Result<(), CommandError> {
+        let elsewhere = self.use_by_other_projects(region);
         let directory = self.directory.read();
         let monitors = directory
             .monitors()
@@ -140,14 +208,18 @@ impl ProjectFleet<'_> {
             .iter()
             .filter(|(_, names, _)| !names.is_empty())
             .collect();
-        if users.is_empty() {
+        if users.is_empty() && elsewhere.is_none() {
             return Ok(());
         }
-        let named: Vec<_> = users
+        let mut named: Vec<_> = users
             .iter()
             .map(|(what, names, _)| some(what, names))
             .collect();
-        let hints: Vec<_> = users.iter().map(|(_, _, hint)| *hint).collect();
+        let mut hints: Vec<_> = users.iter().map(|(_, _, hint)| *hint).collect();
+        if let Some(elsewhere) = elsewhere {
+            named.push(elsewhere);
+            hints.push(UNASSIGN_ELSEWHERE);
+        }
         Err(CommandError::Refused {
             message: format!("region {region} is in use by {}", named.join(" and by ")),
             hint: hints.join("; "),

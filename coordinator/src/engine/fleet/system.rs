@@ -1,19 +1,15 @@
 //! System incidents: opened and closed by their causes, told by routes that name `system`, else
 //! by every channel.
 
-use vigilmon_common::fleet::presence::Effect;
-use vigilmon_common::fleet::system::{self, Cause, cause_key, project_key};
-use vigilmon_common::fleet::unjudged::lacks_agents;
-use vigilmon_common::id::{ChannelId, IncidentId, ProjectId};
+use vigilmon_common::fleet::system::{self, Cause, project_key};
+use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{
-    AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Standing, Subject,
+    AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Subject,
 };
-use vigilmon_common::name::Region;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
 use super::{Failure, ProjectFleet};
@@ -24,85 +20,6 @@ use crate::engine::pending_commit::PendingCommit;
 use crate::store::Change;
 
 impl ProjectFleet<'_> {
-    pub(super) async fn presence_effects(
-        &mut self,
-        effects: Vec<Effect>,
-        now: Time,
-    ) -> Result<(), Failure> {
-        for effect in effects {
-            match effect {
-                Effect::Lost { region, since } => self.region_lost(&region, since, now).await?,
-                Effect::Back { region } => {
-                    let key = cause_key(ReasonCode::RegionLost, region.as_str());
-                    self.close_system(&key, now).await?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    async fn region_lost(
-        &mut self,
-        region: &Region,
-        since: Time,
-        now: Time,
-    ) -> Result<(), Failure> {
-        let (affected, down, unknown) = self.affected(region, since, now).await;
-        let shown = self.directory.read().display_name(region);
-        let count = self.monitored.get(region).copied().unwrap_or_default();
-        let count = counted(count, "monitor");
-        let mut summary = format!("{shown} has no agent; {count} assigned to it");
-        if down > 0 {
-            summary.push_str(&format!(", {down} down in other regions"));
-        }
-        if unknown > 0 {
-            summary.push_str(&format!(", {unknown} now unknown"));
-        }
-        let cause = Cause {
-            code: ReasonCode::RegionLost,
-            about: region.as_str().to_owned(),
-            summary,
-            affected,
-            since,
-            project: ProjectId::DEFAULT,
-        };
-        self.open_system(cause, now).await
-    }
-
-    /// Monitors that suffer from the loss of a region: first those that others see Down, then those
-    /// that lost their verdict by it; and how many of each.
-    async fn affected(
-        &self,
-        region: &Region,
-        since: Time,
-        now: Time,
-    ) -> (Vec<String>, usize, usize) {
-        let (mut down, mut unknown) = (Vec::new(), Vec::new());
-        // The region's votes run out just now, and owners see to that after each message.
-        self.views(Some(&[])).await;
-        let views = self.views(None).await.unwrap_or_default();
-        let directory = self.directory.read();
-        let with_agents = directory.regions_with_agents(now);
-        let has_agent = |region: &Region| with_agents.contains(region);
-        for (&id, view) in &views {
-            let assigned = view.regions.iter().any(|r| r.region == *region);
-            let Some(monitor) = directory.monitor_by_id(id).filter(|_| assigned) else {
-                continue;
-            };
-            let name = monitor.spec.name.as_str().to_owned();
-            if view.regions.iter().any(|r| r.standing == Standing::Failing) {
-                down.push(name);
-            } else if view.since >= since && lacks_agents(view, has_agent) {
-                unknown.push(name);
-            }
-        }
-        down.sort();
-        unknown.sort();
-        let counts = (down.len(), unknown.len());
-        down.extend(unknown);
-        (down, counts.0, counts.1)
-    }
-
     pub(crate) async fn channel_failing(
         &mut self,
         channel: ChannelId,
@@ -118,8 +35,9 @@ impl ProjectFleet<'_> {
         };
         let Some(name) = name else { return Ok(()) };
         let Some(error) = failing else {
-            let key = project_key(self.project.id, ReasonCode::ChannelFailing, &name);
-            return self.close_system(&key, now).await;
+            return self
+                .resolve_cause(ReasonCode::ChannelFailing, &name, now)
+                .await;
         };
         // Whose failures nobody hears of until it works again.
         let configuration = self.directory.read().configuration();
@@ -187,6 +105,23 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
+    /// Whether the project has an open incident with this cause.
+    pub(super) fn is_open(&self, code: ReasonCode, about: &str) -> bool {
+        let log = self.system.get(&project_key(self.project.id, code, about));
+        log.is_some_and(|log| log.open.is_some())
+    }
+
+    /// Resolves the project's incident with this cause, if one is open.
+    pub(super) async fn resolve_cause(
+        &mut self,
+        code: ReasonCode,
+        about: &str,
+        now: Time,
+    ) -> Result<(), Failure> {
+        self.close_system(&project_key(self.project.id, code, about), now)
+            .await
+    }
+
     pub(super) async fn close_system(&mut self, key: &str, now: Time) -> Result<(), Failure> {
         let closed = self.system.get_mut(key).and_then(|incidents| {
             let author = Author::default();
@@ -205,9 +140,10 @@ impl ProjectFleet<'_> {
         what: ActionKind,
     ) -> Result<Incident, Failure> {
         let now = self.context.clock.now();
+        let project = self.project.id;
         let is_it = |incidents: &&mut IncidentLog| {
             let open = incidents.open.as_ref();
-            open.is_some_and(|open| open.id == id)
+            open.is_some_and(|open| open.id == id && open.project() == project)
         };
         let incidents = self.system.values_mut().find(is_it);
         if let (ActionKind::Resolve { force: false }, Some(open)) =
@@ -225,7 +161,8 @@ impl ProjectFleet<'_> {
         let changed = changed.ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
         self.system_changed((*changed).clone(), first, now).await?;
         if !changed.is_open() {
-            self.quarantine.dismiss(&changed);
+            // This has no effect on a region of another project.
+            self.health().quarantine.dismiss(&changed);
             self.tell_quarantined().await;
         }
         Ok(*changed)

@@ -1,73 +1,127 @@
-//! The system incident of monitors that nobody can judge: open while one is listed. Who joins is
-//! added without a message of its own.
+//! The `monitors_unjudged` system incident of each project, which is open while it lists a monitor.
+//! Further monitors are added without a notification.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::decide::{Status, View};
-use vigilmon_common::fleet::system::cause_key;
+use vigilmon_common::fleet::system::Cause;
 use vigilmon_common::fleet::unjudged::{ABOUT, Report, Unjudged, is_blind_in};
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::{Failure, ProjectFleet};
+use super::{Failure, Fleet, ProjectFleet};
 use crate::engine::owner::views;
+use crate::engine::projects::ProjectState;
 
 mod outages;
 #[cfg(test)]
 mod tests;
 
-/// How often monitors without a verdict are looked at: seldom beside the minutes that one must last.
-const LOOK_EVERY: Duration = Duration::from_secs(15);
+/// The time between two reviews. It is short compared to the minutes before a monitor is reported.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(15);
 
-impl ProjectFleet<'_> {
+type Views = HashMap<MonitorId, View>;
+
+impl Fleet {
     pub(super) async fn look_for_unjudged(&mut self, now: Time) -> Result<(), Failure> {
         self.review_outages(now).await?;
-        if now.since(self.looked_at) < LOOK_EVERY {
+        if now.since(self.looked_at) < REVIEW_INTERVAL {
             return Ok(());
         }
         self.looked_at = now;
-        let Some(found) = self.unjudged_now(now).await else {
+        let projects = self.health.projects.values();
+        let unknown: Vec<_> = projects
+            .map(|it| (Arc::clone(&it.project), unknown_monitors(&it.project)))
+            .collect();
+        let ids: Vec<_> = unknown.iter().flat_map(|(_, ids)| ids).copied().collect();
+        let Some(mut all) = self.views_in_any_project(&ids).await else {
             return Ok(());
         };
-        match self.unjudged.on(&found, now) {
+        for (project, ids) in unknown {
+            let views = take_views(&mut all, &project, ids);
+            self.in_project(project)
+                .review_unjudged(&views, now)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Queries the shard owners once for all projects, or not at all if there are no IDs. Pass the
+    /// result to [`take_views`]. `None` while the engine is stopping.
+    async fn views_in_any_project(&self, ids: &[MonitorId]) -> Option<Views> {
+        if ids.is_empty() {
+            return Some(Views::new());
+        }
+        let directory = &self.context.projects.default_project().directory;
+        views(&self.owners, directory, Some(ids)).await.ok()
+    }
+}
+
+impl ProjectFleet<'_> {
+    async fn review_unjudged(&mut self, views: &Views, now: Time) -> Result<(), Failure> {
+        let found = self.find_unjudged(views, now);
+        match self.health().unjudged.on(&found, now) {
             Report::Same => Ok(()),
-            Report::This { cause, joined } => self.keep_system(cause, Some(joined), now).await,
+            Report::This { cause, joined } => {
+                let project = self.project.id;
+                self.keep_system(Cause { project, ..cause }, Some(joined), now)
+                    .await
+            }
             Report::Nothing => {
-                let key = cause_key(ReasonCode::MonitorsUnjudged, ABOUT);
-                self.close_system(&key, now).await
+                self.resolve_cause(ReasonCode::MonitorsUnjudged, ABOUT, now)
+                    .await
             }
         }
     }
 
-    async fn unjudged_now(&self, now: Time) -> Option<BTreeMap<MonitorId, Unjudged>> {
-        let unknown: Vec<_> = {
-            let statuses = self.project.statuses.read();
-            let unknown = statuses.iter().filter(|(_, b)| b.status == Status::Unknown);
-            unknown.map(|(&id, _)| id).collect()
-        };
-        if unknown.is_empty() {
-            return Some(BTreeMap::new());
+    fn find_unjudged(&self, views: &Views, now: Time) -> BTreeMap<MonitorId, Unjudged> {
+        if views.is_empty() {
+            return BTreeMap::new();
         }
-        let views = self.views(Some(&unknown)).await?;
+        let is_reported = |region: &Region| {
+            let owners = [self.project.id, ProjectId::DEFAULT].into_iter();
+            let mut owners = owners.filter_map(|id| self.fleet.health.projects.get(&id));
+            owners.any(|owner| owner.quarantine.is_told(region))
+        };
         let directory = self.directory.read();
         let with_agents = directory.regions_with_agents(now);
         let found = views.iter().filter_map(|(&id, view)| {
-            // What blindness leaves unknown, the region's own incident explains.
-            let is_explained =
-                |region: &Region| self.quarantine.is_told(region) && is_blind_in(view, region);
+            // A blind region has its own incident.
+            let is_explained = |region: &Region| is_reported(region) && is_blind_in(view, region);
             let has_agent = |region: &Region| with_agents.contains(region) && !is_explained(region);
             let spec = &directory.monitor_by_id(id)?.spec;
             let one = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent)?;
             Some((id, one))
         });
-        Some(found.collect())
+        found.collect()
     }
 
-    /// How some monitors stand, or all; `None` while the engine stops.
-    pub(super) async fn views(&self, of: Option<&[MonitorId]>) -> Option<HashMap<MonitorId, View>> {
-        views(&self.owners, &self.directory, of).await.ok()
+    /// The state of some of the project's monitors. `None` while the engine is stopping.
+    pub(super) async fn views(&self, of: &[MonitorId]) -> Option<Views> {
+        views(&self.owners, &self.directory, Some(of)).await.ok()
     }
+}
+
+fn unknown_monitors(project: &ProjectState) -> Vec<MonitorId> {
+    let statuses = project.statuses.read();
+    let unknown = statuses.iter().filter(|(_, s)| s.status == Status::Unknown);
+    unknown.map(|(&id, _)| id).collect()
+}
+
+/// Moves one project's views out of `all`, and adds the reasons for their missing votes.
+fn take_views(
+    all: &mut Views,
+    project: &ProjectState,
+    ids: impl IntoIterator<Item = MonitorId>,
+) -> Views {
+    let taken = ids.into_iter().filter_map(|id| all.remove_entry(&id));
+    let mut views: Views = taken.collect();
+    if !views.is_empty() && !project.id.is_default() {
+        project.directory.read().explain(&mut views);
+    }
+    views
 }

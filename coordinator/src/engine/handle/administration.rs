@@ -7,14 +7,14 @@ use vigilmon_common::name::{Name, Region};
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
 use crate::engine::directory::AgentView;
-use crate::engine::fleet::NewApiToken;
+use crate::engine::fleet::{NewApiToken, RegionSettings};
 use crate::store::{AgentTokenRecord, ApiTokenRecord, RegionRecord};
 
 impl Handle {
-    /// Names a region, if it is not known yet.
+    /// Creates a region unless this project already owns it.
     ///
     /// # Errors
-    /// The engine is stopping.
+    /// Another project owns it, or the engine is stopping.
     pub async fn add_region(&self, by: Actor, region: Region) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(async move { fleet.add_region(&by, region).await }))
             .await
@@ -30,8 +30,21 @@ impl Handle {
         region: Region,
         display_name: Option<String>,
     ) -> Result<RegionRecord, CommandError> {
+        let settings = RegionSettings {
+            display_name: Some(display_name),
+            private: None,
+        };
+        self.create_region_with(by, region, settings).await
+    }
+
+    pub(crate) async fn create_region_with(
+        &self,
+        by: Actor,
+        region: Region,
+        settings: RegionSettings,
+    ) -> Result<RegionRecord, CommandError> {
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_region(&by, region, display_name).await })
+            Box::pin(async move { fleet.create_region(&by, region, settings).await })
         })
         .await
     }
@@ -46,8 +59,21 @@ impl Handle {
         region: Region,
         display_name: Option<String>,
     ) -> Result<RegionRecord, CommandError> {
+        let settings = RegionSettings {
+            display_name: Some(display_name),
+            private: None,
+        };
+        self.change_region(by, region, settings).await
+    }
+
+    pub(crate) async fn change_region(
+        &self,
+        by: Actor,
+        region: Region,
+        settings: RegionSettings,
+    ) -> Result<RegionRecord, CommandError> {
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.update_region(&by, region, display_name).await })
+            Box::pin(async move { fleet.update_region(&by, region, settings).await })
         })
         .await
     }

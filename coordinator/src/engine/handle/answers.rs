@@ -170,11 +170,10 @@ impl Handle {
         what: &Arc<CheckSpec>,
         rows: &mpsc::Sender<CheckRow>,
     ) -> Result<u64, Reason> {
-        let agent = {
-            let directory = self.directory.read();
+        let agent = self.directory.read().in_region(region, |directory| {
             let agent = directory.capable_agent(region, &what.kind, what.public_only)?;
-            (agent.record.id, agent.record.name.clone())
-        };
+            Ok::<_, Reason>((agent.record.id, agent.record.name.clone()))
+        })?;
         let nonce = random::number();
         let waiting = Waiting {
             region: region.clone(),

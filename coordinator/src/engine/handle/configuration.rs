@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vigilmon_common::heartbeat::PingToken;
 use vigilmon_common::id::{ChannelId, RouteId};
-use vigilmon_common::name::Name;
+use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
@@ -186,9 +186,10 @@ impl Handle {
         &self,
         on: &Configuration,
         wanted: &Wanted,
-        noted: Problems,
+        mut noted: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
+        self.note_foreign_regions(on, wanted, &mut noted);
         let routing = self.routing();
         let local = self.context.probe_addresses.as_deref();
         let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
@@ -209,6 +210,30 @@ impl Handle {
             }
         }
         taken.or(plan)
+    }
+
+    /// A shared region may be listed, but not changed. Other regions of other projects are rejected.
+    fn note_foreign_regions(&self, on: &Configuration, wanted: &Wanted, problems: &mut Problems) {
+        for (index, one) in wanted.regions.iter().enumerate() {
+            let Ok(region) = Region::parse(&one.name) else {
+                continue;
+            };
+            if on.shared_regions.contains(&region) {
+                let shown = self.directory.read().display_name(&region);
+                if !one.display_name.is_empty() && one.display_name != shown {
+                    let message =
+                        format!("`{region}` is a shared region, which only operators can change");
+                    problems.add(
+                        format!("regions[{index}].display_name"),
+                        message,
+                        "remove this key",
+                    );
+                }
+            } else if let Err(error) = self.context.projects.check_region_id(on.project, &region) {
+                let field = format!("regions[{index}].name");
+                problems.add(field, error.to_string(), "choose another region ID");
+            }
+        }
     }
 
     /// Records in the audit log that `by` exports the stored secrets.

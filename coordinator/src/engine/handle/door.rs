@@ -1,5 +1,7 @@
 //! What the agents' door asks.
 
+use std::collections::HashSet;
+
 use tokio::sync::{mpsc, oneshot};
 use vigilmon_common::id::{AgentId, MonitorId, SessionId};
 use vigilmon_common::name::Region;
@@ -74,6 +76,15 @@ impl Handle {
     #[must_use]
     pub fn is_live(&self, agent: AgentId, session: SessionId) -> bool {
         self.context.dispatch.is_live(agent, session)
+    }
+
+    /// The registered agents of all projects.
+    pub(crate) fn all_agents(&self) -> HashSet<AgentId> {
+        let mut all = HashSet::<AgentId>::new();
+        for project in self.context.projects.all() {
+            all.extend(project.directory.read().agents().keys());
+        }
+        all
     }
 
     /// What an agent says of itself; shown, not decided on.

@@ -1,8 +1,14 @@
 //! What the engine shows of itself, and how it lets agents go.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use tokio::sync::oneshot;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::id::Epoch;
+use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::name::Region;
+use vigilmon_common::project::ProjectName;
 use vigilmon_common::session::messages::Leave;
 
 use super::Handle;
@@ -13,7 +19,49 @@ use crate::engine::owner::ShardMessage;
 use crate::metrics::Snapshot;
 use crate::store::PendingId;
 
+/// What `doctor` reports about a project other than `default`.
+pub(crate) struct ProjectSummary {
+    pub(crate) name: ProjectName,
+    /// The number of its active monitors in each shared region that it uses. Zero if all are paused.
+    pub(crate) shared_regions: BTreeMap<Region, usize>,
+    pub(crate) open_system_incidents: Vec<Arc<Incident>>,
+}
+
 impl Handle {
+    /// All projects except `default`, sorted by name.
+    pub(crate) fn other_projects(&self) -> Vec<ProjectSummary> {
+        let mut summaries = Vec::new();
+        for project in self
+            .context
+            .projects
+            .all()
+            .iter()
+            .filter(|it| !it.id.is_default())
+        {
+            let mut incidents = project.incidents.all();
+            incidents.retain(|it| it.is_open() && matches!(it.subject, Subject::System(_)));
+            let mut shared_regions = BTreeMap::new();
+            let directory = project.directory.read();
+            for monitor in directory.monitors() {
+                for region in monitor
+                    .spec
+                    .regions
+                    .iter()
+                    .filter(|it| directory.is_shared(it))
+                {
+                    *shared_regions.entry(region.clone()).or_default() +=
+                        usize::from(!monitor.paused);
+                }
+            }
+            summaries.push(ProjectSummary {
+                name: project.settings().name.clone(),
+                shared_regions,
+                open_system_incidents: incidents,
+            });
+        }
+        summaries
+    }
+
     /// Streams the project's events after a cursor, or its new events if there is none.
     ///
     /// # Errors
@@ -30,7 +78,7 @@ impl Handle {
     }
 
     /// The metrics as OpenMetrics text. This never waits for an owner, so that scrapes succeed while
-    /// commits are slow.
+    /// commits are slow. Totals cover all projects, but only this project's names appear.
     ///
     /// # Errors
     /// The engine is stopping.
@@ -46,11 +94,24 @@ impl Handle {
             check_now_undelivered,
             ..Snapshot::default()
         };
-        for summary in self.project.statuses.read().values() {
-            snapshot.monitors.push(summary.status);
-        }
-        for summary in self.project.heartbeat_statuses.read().values() {
-            snapshot.heartbeats.push(summary.status);
+        for project in self.context.projects.all() {
+            let monitors = project.statuses.read();
+            snapshot
+                .monitors
+                .extend(monitors.values().map(|it| it.status));
+            drop(monitors);
+            let heartbeats = project.heartbeat_statuses.read();
+            snapshot
+                .heartbeats
+                .extend(heartbeats.values().map(|it| it.status));
+            drop(heartbeats);
+            if project.id != self.project.id {
+                let directory = project.directory.read();
+                let regions = directory.regions().keys();
+                snapshot
+                    .other_regions
+                    .extend(regions.map(ToString::to_string));
+            }
         }
         self.add_directory_to(&mut snapshot);
         Ok(self.context.metrics.render_snapshot(&snapshot))

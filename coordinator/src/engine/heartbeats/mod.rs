@@ -27,7 +27,7 @@ pub use intake::{IntakeStatus, LimitReached};
 pub(crate) use message::{HeartbeatMessage, PingMessage};
 pub use message::{PingRefusal, PingRequest};
 pub(crate) use owner::Owner;
-pub(crate) use unobserved::OwnDowntime;
+pub(crate) use unobserved::{OwnDowntime, OwnDowntimes};
 
 /// Messages that may wait for the owner: pings beyond are refused, other senders wait.
 pub(crate) const MAILBOX: usize = 8192;

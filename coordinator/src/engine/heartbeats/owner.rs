@@ -17,7 +17,7 @@ use vigilmon_common::time::Time;
 
 use super::checkpoint::Checkpoint;
 use super::message::HeartbeatMessage;
-use super::unobserved::{OwnDowntime, UnobservedPings};
+use super::unobserved::{OwnDowntimes, UnobservedPings};
 use super::{Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::OperatorAction;
 use crate::engine::context::EngineContext;
@@ -69,7 +69,7 @@ pub(crate) struct Owner {
     pub(super) seq: u64,
     pub(super) unobserved: UnobservedPings,
     pub(super) reroutes: Reroutes,
-    told: watch::Sender<Option<OwnDowntime>>,
+    told: watch::Sender<Option<OwnDowntimes>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     /// Whose pings the cache is to be told of.
@@ -83,7 +83,7 @@ impl Owner {
     pub(crate) fn new(
         context: EngineContext,
         shared: &Heartbeats,
-        told: watch::Sender<Option<OwnDowntime>>,
+        told: watch::Sender<Option<OwnDowntimes>>,
         bodies_max: u64,
     ) -> Self {
         let shown_at = context.clock.monotonic();
@@ -386,7 +386,10 @@ impl Owner {
     /// The fleet owner keeps the system incident of our own downtime.
     pub(super) fn tell(&mut self) {
         let kept = &self.kept;
-        let name = |id| Some(kept.get(&id)?.state.heartbeat().spec.name.to_string());
+        let name = |id| {
+            let heartbeat = kept.get(&id)?.state.heartbeat();
+            Some((heartbeat.project, heartbeat.spec.name.to_string()))
+        };
         if let Some(now) = self.unobserved.take(name) {
             self.told.send_replace(Some(now));
         }

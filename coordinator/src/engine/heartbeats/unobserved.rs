@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vigilmon_common::heartbeat::{DOWNTIME_SHORT_MAX, Downtime, Intake, Unobserved};
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::time::Time;
 
 use super::owner::Owner;
@@ -17,7 +17,10 @@ use super::owner::Owner;
 /// How often it is looked at who is due while the connection limit is reached.
 const FULL_EVERY: Duration = Duration::from_secs(1);
 
-/// All of them, as they stand. Empty: nothing is amiss.
+/// The listed heartbeats of each project that has any.
+pub(crate) type OwnDowntimes = BTreeMap<ProjectId, OwnDowntime>;
+
+/// The listed heartbeats of one project.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct OwnDowntime {
     /// Their names, sorted.
@@ -82,20 +85,26 @@ impl UnobservedPings {
     /// What is to be told, if it has changed since.
     pub(super) fn take(
         &mut self,
-        name: impl Fn(MonitorId) -> Option<String>,
-    ) -> Option<OwnDowntime> {
+        name: impl Fn(MonitorId) -> Option<(ProjectId, String)>,
+    ) -> Option<OwnDowntimes> {
         if !std::mem::take(&mut self.changed) {
             return None;
         }
-        let mut names: Vec<_> = self.listed.keys().filter_map(|id| name(*id)).collect();
-        names.sort();
-        let downtimes = self.listed.values().map(|listed| listed.downtime);
-        Some(OwnDowntime {
-            names,
-            downtime: downtimes.max_by_key(|downtime| downtime.to),
-            joined: self.listed.values().map(|listed| listed.joined).max(),
-            is_full: self.is_full,
-        })
+        let mut all = OwnDowntimes::new();
+        for (&id, listed) in &self.listed {
+            let Some((project, name)) = name(id) else {
+                continue;
+            };
+            let known = all.entry(project).or_default();
+            known.names.push(name);
+            if known.downtime.is_none_or(|it| it.to <= listed.downtime.to) {
+                known.downtime = Some(listed.downtime);
+            }
+            known.joined = known.joined.max(Some(listed.joined));
+            known.is_full = self.is_full;
+        }
+        all.values_mut().for_each(|known| known.names.sort());
+        Some(all)
     }
 }
 

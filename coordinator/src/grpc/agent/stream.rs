@@ -30,7 +30,9 @@ use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::{fault, random};
 
 use super::{Live, Service, first, malformed, refused};
-use crate::api::access::agent::{AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent};
+use crate::api::access::agent::{
+    AgentAccess, AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent,
+};
 use crate::grpc::error;
 
 /// Batches of one agent that may be on their way to the disk; more wait on the stream.
@@ -57,9 +59,10 @@ pub(super) async fn serve(
         let (session, effects) =
             Session::open(&service, &token, hello, inbound, out.clone()).await?;
         let (agent, id) = (session.agent, session.id);
+        let access = session.access.clone();
         let ended = session.run(effects).await;
         service.live().remove(&id);
-        service.access.disconnect(agent, id).await;
+        access.disconnect(agent, id).await;
         ended
     };
     if let Err(status) = served.await {
@@ -85,6 +88,8 @@ async fn hello(
 
 struct Session {
     service: Arc<Service>,
+    /// Bound to the agent's project.
+    access: AgentAccess,
     agent: AgentId,
     id: SessionId,
     region: Region,
@@ -139,7 +144,8 @@ impl Session {
         let admitted = service.fences().admit(agent, hello.boot);
         admitted.map_err(|r| refused(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
-        let assignment = service.access.connect(arrival, to_session).await;
+        let access = service.access.for_token(token);
+        let assignment = access.connect(arrival, to_session).await;
         let assignment = assignment.map_err(|failure| match failure {
             // The agent or its token was revoked. Agents log only the message, not the hint.
             CommandError::Refused { message, hint } => {
@@ -165,6 +171,7 @@ impl Session {
         let end = CoordinatorEnd::open(&hello, admitted, clock.now(), &mut effects);
         let session = Self {
             service: Arc::clone(service),
+            access,
             agent,
             id,
             region: hello.region,
@@ -242,7 +249,7 @@ impl Session {
                 let message = message.map_err(|invalid| malformed(&invalid))?;
                 if let AgentMessage::Pulse(pulse) = &message {
                     let reading = Reading::of(pulse, now);
-                    self.service.access.record_agent_clock(self.agent, reading);
+                    self.access.record_agent_clock(self.agent, reading);
                 }
                 Input::Received(message)
             }
@@ -306,7 +313,7 @@ impl Session {
     }
 
     async fn perform(&mut self, effects: &mut Vec<Effect>) -> Result<ControlFlow<()>, Status> {
-        let access = &self.service.access;
+        let access = &self.access;
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(message) => send(&self.out, &message).await?,

@@ -126,7 +126,8 @@ fn row(agent: &AgentView, directory: &Resources) -> AgentRow {
     let mut faults: Vec<String> = health
         .map(|health| health.faults.iter().map(ToString::to_string).collect())
         .unwrap_or_default();
-    for reject in agent.rejected.iter().take(REJECTS) {
+    let rejected = directory.rejected_by(agent);
+    for reject in rejected.iter().take(REJECTS) {
         let monitor = directory.monitor_by_id(reject.monitor);
         let name = monitor.map_or_else(
             || reject.monitor.to_string(),
@@ -134,8 +135,8 @@ fn row(agent: &AgentView, directory: &Resources) -> AgentRow {
         );
         faults.push(format!("cannot check {name}: {}", reject.text));
     }
-    if agent.rejected.len() > REJECTS {
-        let more = agent.rejected.len() - REJECTS;
+    if rejected.len() > REJECTS {
+        let more = rejected.len() - REJECTS;
         faults.push(format!("and {}", counted(more, "more monitor")));
     }
     let load = health.map(|health| {

@@ -276,8 +276,8 @@ fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
 
 /// An agent's name; its id where it is gone.
 pub(super) fn agent_name(id: AgentId, directory: &Resources) -> String {
-    let agent = directory.agents().get(&id);
-    agent.map_or_else(|| id.to_string(), |agent| agent.record.name.to_string())
+    let name = directory.agent_name(id);
+    name.map_or_else(|| id.to_string(), |name| name.to_string())
 }
 
 /// Every attempt to tell somebody, the newest first; who is still to be told comes before.

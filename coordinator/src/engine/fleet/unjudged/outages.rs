@@ -1,11 +1,11 @@
 //! Opens, updates and resolves the system incidents for outages below the quorum. The rules are in
 //! [`vigilmon_common::fleet::unjudged::outages`].
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vigilmon_common::decide::{Status, View};
-use vigilmon_common::fleet::system::{self, cause_key};
+use vigilmon_common::fleet::system::{self, Cause};
 use vigilmon_common::fleet::unjudged::outages::{self, Condition};
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel, Scope, Subject};
@@ -16,7 +16,10 @@ use vigilmon_common::notify::plan::outage_recipients;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use crate::engine::fleet::{Failure, ProjectFleet};
+use super::{Views, take_views};
+use crate::engine::fleet::health::ProjectHealth;
+use crate::engine::fleet::{Failure, Fleet, ProjectFleet};
+use crate::engine::projects::ProjectState;
 use crate::store::Change;
 
 /// The maximum number of incidents opened at a time. Each is a commit that delays the fleet owner's
@@ -26,49 +29,53 @@ const OPENED_MAX: usize = 50;
 /// Monitors share an incident only if they have the same severity and recipients.
 type Audience = (Severity, BTreeSet<ChannelId>);
 
-impl ProjectFleet<'_> {
+/// What one project's review is about.
+struct Review {
+    project: Arc<ProjectState>,
+    active: Vec<Arc<Incident>>,
+    /// The monitors that are failing without a quorum or were already reported, by name.
+    monitors: BTreeMap<String, Arc<Monitor>>,
+}
+
+impl Fleet {
     pub(in crate::engine) async fn review_outages(&mut self, now: Time) -> Result<(), Failure> {
-        if !self.unjudged.outages.begin_review(now) {
+        let projects = self.health.projects.values_mut();
+        let reviews: Vec<Review> = projects
+            .filter_map(|it| it.begin_outage_review(now))
+            .collect();
+        let monitors = reviews.iter().flat_map(|review| review.monitors.values());
+        let ids: Vec<MonitorId> = monitors.map(|monitor| monitor.id).collect();
+        let Some(mut all) = self.views_in_any_project(&ids).await else {
             return Ok(());
+        };
+        for review in reviews {
+            let ids = review.monitors.values().map(|monitor| monitor.id);
+            let views = take_views(&mut all, &review.project, ids);
+            let mut fleet = self.in_project(Arc::clone(&review.project));
+            fleet.update_outages(&review, &views, now).await?;
+        }
+        Ok(())
+    }
+}
+
+impl ProjectHealth {
+    /// `None` if no review is due, or if there is nothing to review.
+    fn begin_outage_review(&mut self, now: Time) -> Option<Review> {
+        if !self.unjudged.outages.begin_review(now) {
+            return None;
         }
         let active = self.active_outages();
-        let reported: BTreeSet<&str> = active
-            .iter()
-            .filter_map(|incident| outages::monitors_of(incident))
-            .flatten()
-            .map(String::as_str)
-            .collect();
-        let monitors = self.outage_candidates(&reported);
-        let ids: Vec<MonitorId> = monitors.values().map(|monitor| monitor.id).collect();
-        let views = if ids.is_empty() {
-            Some(HashMap::new())
-        } else {
-            self.views(Some(&ids)).await
-        };
-        let Some(views) = views else { return Ok(()) };
-        let with_agents = self.directory.read().regions_with_agents(now);
-
-        let removed = |name: &&str| ((*name).to_owned(), Condition::Removed);
-        let mut current: BTreeMap<_, _> = reported.iter().map(removed).collect();
-        for (name, monitor) in &monitors {
-            let condition = match views.get(&monitor.id) {
-                Some(view) if self.has_global_incident(view) => Condition::Superseded,
-                Some(view) => self.unjudged.outages.condition(view, &with_agents, now),
-                None => Condition::Undetermined,
-            };
-            current.insert(name.clone(), condition);
+        let monitors = outage_candidates(&self.project, &reported_monitors(&active));
+        if active.is_empty() && monitors.is_empty() {
+            // Forgets the conditions that had not lasted long enough.
+            self.unjudged.outages.settle(BTreeMap::new(), now);
+            return None;
         }
-        let settled = self.unjudged.outages.settle(current, now);
-        for incident in &active {
-            self.end_outages(incident, &settled, now).await?;
-        }
-        let new: Vec<_> = settled
-            .iter()
-            .filter(|(name, state)| **state == Condition::Down && !reported.contains(name.as_str()))
-            .filter_map(|(name, _)| monitors.get(name))
-            .filter_map(|monitor| Some((&**monitor, views.get(&monitor.id)?)))
-            .collect();
-        self.report_outages(&new, &with_agents, now).await
+        Some(Review {
+            project: Arc::clone(&self.project),
+            active,
+            monitors,
+        })
     }
 
     fn active_outages(&mut self) -> Vec<Arc<Incident>> {
@@ -81,20 +88,46 @@ impl ProjectFleet<'_> {
         self.unjudged.outages.incidents = Some(active.iter().map(|one| one.id).collect());
         active
     }
+}
 
-    /// The monitors that are failing without a quorum or were already reported, by name.
-    fn outage_candidates(&self, reported: &BTreeSet<&str>) -> BTreeMap<String, Arc<Monitor>> {
-        let directory = self.directory.read();
-        let statuses = self.project.statuses.read();
-        let is_candidate = |monitor: &&Arc<Monitor>| {
-            let status = statuses.get(&monitor.id);
-            status.is_some_and(|summary| summary.status == Status::Unknown && summary.failing)
-                || reported.contains(monitor.spec.name.as_str())
-        };
-        let candidates = directory.monitors().filter(is_candidate);
-        candidates
-            .map(|monitor| (monitor.spec.name.to_string(), Arc::clone(monitor)))
-            .collect()
+impl ProjectFleet<'_> {
+    async fn update_outages(
+        &mut self,
+        review: &Review,
+        views: &Views,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let Review {
+            active, monitors, ..
+        } = review;
+        let reported = reported_monitors(active);
+        let with_agents = self.directory.read().regions_with_agents(now);
+
+        let removed = |name: &&str| ((*name).to_owned(), Condition::Removed);
+        let mut current: BTreeMap<_, _> = reported.iter().map(removed).collect();
+        for (name, monitor) in monitors {
+            let condition = match views.get(&monitor.id) {
+                Some(view) if self.has_global_incident(view) => Condition::Superseded,
+                Some(view) => self
+                    .health()
+                    .unjudged
+                    .outages
+                    .condition(view, &with_agents, now),
+                None => Condition::Undetermined,
+            };
+            current.insert(name.clone(), condition);
+        }
+        let settled = self.health().unjudged.outages.settle(current, now);
+        for incident in active {
+            self.end_outages(incident, &settled, now).await?;
+        }
+        let new: Vec<_> = settled
+            .iter()
+            .filter(|(name, state)| **state == Condition::Down && !reported.contains(name.as_str()))
+            .filter_map(|(name, _)| monitors.get(name))
+            .filter_map(|monitor| Some((&**monitor, views.get(&monitor.id)?)))
+            .collect();
+        self.report_outages(&new, &with_agents, now).await
     }
 
     /// A regional incident does not count, because most routes ignore it.
@@ -162,7 +195,7 @@ impl ProjectFleet<'_> {
                 group.push((name, view));
             }
         }
-        if groups.is_empty() || !self.unjudged.outages.begin_group(now) {
+        if groups.is_empty() || !self.health().unjudged.outages.begin_group(now) {
             return Ok(());
         }
         let mut batches = Vec::new();
@@ -170,7 +203,10 @@ impl ProjectFleet<'_> {
             batches.extend(group.chunks(AFFECTED_MAX).map(|batch| (audience, batch)));
         }
         for ((severity, channels), batch) in batches.into_iter().take(OPENED_MAX) {
-            let cause = outages::cause(self.unused_outage_name(), batch, with_agents, now);
+            let cause = Cause {
+                project: self.project.id,
+                ..outages::cause(self.unused_outage_name(), batch, with_agents, now)
+            };
             let key = cause.key();
             let log = self.fleet.system.entry(key.clone()).or_default();
             let mut incident = *system::open(log, cause, self.fleet.context.epoch, now);
@@ -183,7 +219,12 @@ impl ProjectFleet<'_> {
             incident.told = channels.iter().map(recipient).collect();
             log.open = Some(incident.clone());
             let first = vec![Change::PutGeneration(key, log.generation)];
-            let active = self.unjudged.outages.incidents.get_or_insert_default();
+            let active = self
+                .health()
+                .unjudged
+                .outages
+                .incidents
+                .get_or_insert_default();
             active.push(incident.id);
             self.system_changed(incident, first, now).await?;
         }
@@ -191,16 +232,35 @@ impl ProjectFleet<'_> {
     }
 
     fn unused_outage_name(&self) -> String {
-        let is_open = |number| {
-            let key = cause_key(ReasonCode::RegionLost, &outages::about(number));
-            self.system.get(&key).is_some_and(|log| log.open.is_some())
-        };
+        let is_open = |number| self.is_open(ReasonCode::RegionLost, &outages::about(number));
         let mut number = 1;
         while is_open(number) {
             number += 1;
         }
         outages::about(number)
     }
+}
+
+fn reported_monitors(active: &[Arc<Incident>]) -> BTreeSet<&str> {
+    let lists = active.iter().filter_map(|it| outages::monitors_of(it));
+    lists.flatten().map(String::as_str).collect()
+}
+
+fn outage_candidates(
+    project: &ProjectState,
+    reported: &BTreeSet<&str>,
+) -> BTreeMap<String, Arc<Monitor>> {
+    let directory = project.directory.read();
+    let statuses = project.statuses.read();
+    let is_candidate = |monitor: &&Arc<Monitor>| {
+        let status = statuses.get(&monitor.id);
+        status.is_some_and(|summary| summary.status == Status::Unknown && summary.failing)
+            || reported.contains(monitor.spec.name.as_str())
+    };
+    let candidates = directory.monitors().filter(is_candidate);
+    candidates
+        .map(|monitor| (monitor.spec.name.to_string(), Arc::clone(monitor)))
+        .collect()
 }
 
 /// Replaces the monitors that an incident lists and returns a copy. The summary is kept, so that the

@@ -1,0 +1,244 @@
+//! Regions with several projects: ownership, sharing, and what each project sees of the others.
+
+use serde_json::{Value, json};
+use vigilmon_tests::agent::Agent;
+use vigilmon_tests::background;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::rest::Rest;
+use vigilmon_tests::target::Target;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::scene::SOON;
+
+const NOT_FOUND: i32 = 3;
+const DENIED: i32 = 5;
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[track_caller]
+fn ok(cli: &Cli, line: &str) -> String {
+    cli.ok(&words(line))
+}
+
+/// The exit code and the error of a command that must fail.
+#[track_caller]
+fn fails(cli: &Cli, line: &str) -> (i32, String) {
+    let done = cli.run(&words(line));
+    assert_ne!(done.code, 0, "{done:#?}");
+    (done.code, done.err)
+}
+
+fn column(cli: &Cli, line: &str, field: &str) -> Vec<Value> {
+    let rows = cli.rows(&words(line));
+    rows.iter().map(|row| row[field].clone()).collect()
+}
+
+/// Creates a project and returns a CLI and the token of its admin.
+fn tenant(up: &Up, name: &str, flags: &str) -> (Cli, String) {
+    ok(&up.cli(), &format!("project add {name} {flags}"));
+    let add = format!("--project {name} token add --role admin --label admin");
+    let created = up.cli().json(&words(&add));
+    let token = created["token"].as_str().unwrap().to_owned();
+    (up.cli().env("VIGILMON_TOKEN", &token), token)
+}
+
+fn metrics(up: &Up, token: &str) -> (u16, String) {
+    let bearer = format!("Bearer {token}");
+    let headers = [("authorization", bearer.as_str())];
+    let response = background::ask(reqwest::Method::GET, &up.url("/metrics"), &headers).unwrap();
+    (response.status, response.body)
+}
+
+#[test]
+fn only_the_owner_manages_a_region_and_only_default_shares_regions() {
+    let mut up = Up::start(&Options::coordinator());
+    let operator = up.cli();
+    let (acme, token) = tenant(&up, "acme", "--untrusted");
+    let (globex, _) = tenant(&up, "globex", "--untrusted");
+    ok(&operator, "region add eu --display-name Europe");
+    ok(&operator, "region add vault --private");
+    ok(&acme, "region add lab");
+    ok(&globex, "agent token add --region depot");
+    let file = up.folder().join("regions.yaml");
+    let apply = |cli: &Cli, regions: &str| {
+        std::fs::write(&file, format!("regions: {regions}\n")).unwrap();
+        cli.run(&["apply", "-f", file.to_str().unwrap()])
+    };
+
+    assert_eq!(column(&operator, "region list", "region"), ["eu", "vault"]);
+    assert_eq!(column(&acme, "region list", "region"), ["eu", "lab"]);
+    assert_eq!(column(&acme, "region list", "private"), [false, true]);
+    for (cli, region) in [
+        (&acme, "eu"),
+        (&acme, "vault"),
+        (&acme, "depot"),
+        (&operator, "lab"),
+    ] {
+        for command in ["region add", "agent token add --region"] {
+            let (_, error) = fails(cli, &format!("{command} {region}"));
+            assert!(
+                !error.contains("globex") && !error.contains("acme"),
+                "{error}"
+            );
+        }
+        for command in ["set --private", "set --display-name Mine", "remove"] {
+            assert_eq!(
+                fails(cli, &format!("region {command} {region}")).0,
+                NOT_FOUND
+            );
+        }
+        let rejected = apply(cli, &format!("[{{name: {region}, display_name: Mine}}]"));
+        assert!(
+            ["belongs to another project", "is a shared region"]
+                .iter()
+                .any(|cause| rejected.err.contains(cause)),
+            "{rejected:#?}"
+        );
+        assert_ne!(rejected.code, 0);
+    }
+    assert_eq!(apply(&acme, "[{name: eu}, {name: annex}]").code, 0);
+    ok(&acme, "region remove annex");
+    assert!(acme.rows(&words("agent token list")).is_empty());
+    assert!(
+        fails(&acme, "region set lab --shared")
+            .1
+            .contains("only regions of the `default`")
+    );
+
+    let add = "monitor add site --http https://example.com";
+    let (_, error) = fails(&acme, &format!("{add} --regions nowhere"));
+    assert!(
+        !error.contains("vault") && !error.contains("depot"),
+        "{error}"
+    );
+    ok(&acme, add);
+    for hidden in ["vault", "depot"] {
+        for command in ["monitor edit site", "monitor check https://example.com"] {
+            let (_, error) = fails(&acme, &format!("{command} --regions {hidden}"));
+            assert!(
+                error.contains(hidden) && error.contains("eu, lab"),
+                "{error}"
+            );
+        }
+        assert_eq!(
+            fails(&acme, &format!("region assign {hidden}")).0,
+            NOT_FOUND
+        );
+    }
+    let site = Rest::admin(&up)
+        .with_token(&token)
+        .get("/monitors/site")
+        .data(200);
+    assert_eq!(site["spec"]["regions"], json!(["eu", "lab"]));
+    let exported = ok(&acme, "export");
+    assert!(
+        !exported.contains("Europe") && !exported.contains("vault"),
+        "{exported}"
+    );
+
+    ok(&acme, "monitor pause site");
+    for command in ["region set eu --private", "region remove eu"] {
+        let (_, error) = fails(&operator, command);
+        assert!(error.contains("1 monitor in project acme"), "{error}");
+    }
+    ok(&acme, "region unassign eu");
+    ok(&operator, "region set eu --private");
+    ok(&operator, "region set vault --shared");
+    assert_eq!(
+        apply(&operator, "[{name: eu, display_name: Europe}]").code,
+        0
+    );
+
+    // The revoked token of a removed region stays with its project when the ID is used again.
+    let old = globex.rows(&words("agent token list"))[0]["id"].clone();
+    ok(
+        &globex,
+        &format!("agent token revoke {}", old.as_str().unwrap()),
+    );
+    ok(&globex, "region remove depot");
+    ok(&acme, "region add depot");
+    up.stop();
+    up.start_again(&Options::coordinator());
+    assert_eq!(
+        column(&acme, "region list", "region"),
+        ["depot", "lab", "vault"]
+    );
+    assert!(acme.rows(&words("agent token list")).is_empty());
+    assert_eq!(column(&operator, "region list", "private"), [true, false]);
+    assert_eq!(
+        column(&operator, "region list", "display_name")[0],
+        "Europe"
+    );
+
+    for command in ["coordinator list", "demo break", "demo fix"] {
+        assert_eq!(fails(&acme, command).0, DENIED, "{command}");
+    }
+    // `doctor` reports the denial as its only finding.
+    let doctor = acme.run(&["doctor"]);
+    assert!(doctor.out.starts_with("fail  connection"), "{doctor:#?}");
+    assert_eq!(metrics(&up, &token).0, 403);
+}
+
+#[test]
+fn a_project_is_checked_by_its_own_agents_and_by_shared_ones() {
+    let mut up = Up::start(&Options::coordinator());
+    let (operator, target) = (up.cli(), Target::start());
+    let (acme, _) = tenant(&up, "acme", "--trusted");
+    ok(
+        &acme,
+        "channel add pager --webhook https://example.com/hook",
+    );
+    ok(&operator, "region add eu");
+    let _own = Agent::start_in_project(&up, "acme", "acme-lab");
+    let add = format!(
+        "monitor add shop --http {} --every 1s --timeout 1s",
+        target.url()
+    );
+    ok(&acme, &add);
+    // This agent connects after the monitor was created, and gets it by reassignment.
+    let _shared = Agent::start(&up, "eu");
+    let both_vote = || {
+        wait::until_a_command_says("both regions vote up", SOON, || {
+            let shop = acme.json(&words("monitor show shop"));
+            let votes = shop["regions"].as_array().unwrap();
+            votes.len() == 2 && votes.iter().all(|it| it["vote"] == "up")
+        });
+    };
+    both_vote();
+
+    assert_eq!(column(&acme, "monitor check shop", "outcome"), ["up", "up"]);
+    assert_eq!(column(&acme, "region list", "agents_connected"), [1, 1]);
+    assert_eq!(column(&acme, "agent list", "region"), ["acme-lab"]);
+    assert_eq!(column(&operator, "agent list", "region"), ["eu"]);
+    assert_eq!(column(&operator, "agent list", "monitors"), [1]);
+    for (cli, other) in [(&acme, &operator), (&operator, &acme)] {
+        let agent = column(other, "agent list", "id").remove(0);
+        for command in ["agent show", "agent revoke"] {
+            let line = format!("{command} {}", agent.as_str().unwrap());
+            assert_eq!(fails(cli, &line).0, NOT_FOUND);
+        }
+    }
+
+    let (_, text) = metrics(&up, Rest::admin(&up).token());
+    assert!(
+        text.contains("vigilmon_monitors{status=\"up\"} 1"),
+        "{text}"
+    );
+    assert!(text.contains("region=\"(other)\""), "{text}");
+    assert!(!text.contains("acme") && !text.contains("pager"), "{text}");
+    let doctor = operator.run(&["doctor"]).out;
+    assert!(
+        doctor.contains("1 other project") && !doctor.contains("no monitor uses"),
+        "{doctor}"
+    );
+
+    up.stop();
+    up.start_again(&Options::coordinator());
+    both_vote();
+    let agent = column(&acme, "agent list", "id").remove(0);
+    ok(&acme, &format!("agent revoke {}", agent.as_str().unwrap()));
+    assert_eq!(column(&acme, "region list", "agents_connected"), [0, 1]);
+}
