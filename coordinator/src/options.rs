@@ -19,12 +19,16 @@ use vigilmon_common::storage::disk::MinFree;
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 
+use crate::oidc::Oidc;
 use crate::smtp::{Authorities, Smtp};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
 
 mod check;
+mod oidc;
 pub(crate) mod parse;
+
+pub use oidc::OidcFlags;
 
 /// Where the HTTP server listens by default.
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
@@ -111,7 +115,7 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub allow_net: Vec<String>,
-    /// HTTP proxy for the alive URL and for notifications other than email, such as
+    /// HTTP proxy for the alive URL, the OIDC provider and notifications other than email, such as
     /// http://user:password@host:3128 [default: none]
     #[arg(
         long,
@@ -132,7 +136,8 @@ pub struct Flags {
     /// itself [default: false]
     #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_PROXY_REMOTE_DNS")]
     pub proxy_remote_dns: Option<bool>,
-    /// PEM file with additional CA certificates to trust for HTTP channels and the alive URL
+    /// PEM file with additional CA certificates to trust for HTTP channels, the alive URL and the
+    /// OIDC provider
     #[arg(long, value_name = "FILE", env = "VIGILMON_CHANNEL_CA_FILE")]
     pub channel_ca_file: Option<PathBuf>,
     /// SMTP server URL, such as smtp://host:25?tls=none or smtps://user:password@host
@@ -164,6 +169,8 @@ pub struct Flags {
         env = "VIGILMON_SIGN_UP"
     )]
     pub sign_up: Option<bool>,
+    #[command(flatten)]
+    pub oidc: OidcFlags,
     /// Dead man's switch: a URL to request periodically while alerting works, such as an external
     /// heartbeat's ping URL
     #[arg(
@@ -297,6 +304,8 @@ pub struct Options {
     pub smtp: Option<Smtp>,
     /// Whether self-service sign-up is enabled. If so, `smtp` is set.
     pub sign_up: bool,
+    /// The single sign-on provider.
+    pub oidc: Option<Oidc>,
     /// The watcher outside.
     pub alive: Option<Alive>,
     /// How long a flapping monitor must stay up before its incident ends.

@@ -26,6 +26,7 @@ pub mod mail;
 pub mod namespaces;
 pub mod network;
 pub mod nginx;
+pub mod oidc;
 pub mod ports;
 pub mod postgres;
 pub mod process;

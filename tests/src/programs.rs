@@ -37,6 +37,12 @@ pub fn python_file(path: &str) -> PathBuf {
     there(version.join("site-packages").join(path))
 }
 
+/// The directory with the npm packages, and with a link `node` to the Node.js that runs them.
+#[must_use]
+pub fn node_packages() -> PathBuf {
+    there(place("VIGILMON_TEST_NODE", "tests/node"))
+}
+
 /// A folder of the tests' own files.
 #[must_use]
 pub fn tests() -> &'static Path {

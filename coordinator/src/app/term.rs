@@ -19,6 +19,7 @@ use super::Leading;
 use super::process::Process;
 use super::provision::Provisioner;
 use crate::api::Gateway;
+use crate::api::access::oidc::OidcAccess;
 use crate::channels::Checker;
 use crate::demo::inbox::Inbox;
 use crate::engine::{self, Actor, Handle};
@@ -30,6 +31,7 @@ use crate::http::{self, Pings, PublicPages, Routes, Site};
 use crate::keys::Keys;
 use crate::metrics::Metrics;
 use crate::notify::{self, Senders};
+use crate::oidc;
 use crate::rest;
 use crate::store::Stores;
 use crate::store::postgres::Lease;
@@ -191,12 +193,14 @@ impl Term {
         let gateway = Gateway::new(api);
         let rate_limited = process.counters.rate_limited.clone();
         let rest = rest::router(gateway.clone(), process.options.api_rate, rate_limited);
+        let oidc = self.oidc_client()?;
+        let oidc = oidc.map(|client| OidcAccess::new(engine.clone(), key.clone(), client));
         let services = Services {
             grpc: grpc::router(gateway.clone(), agents, process.options.reflection).await?,
             metrics: http::metrics_router(site.clone()),
             http: Routes {
                 status_pages: Some(site.status_pages.clone()),
-                pages: http::router_with_gateway(gateway, site, demo.clone()),
+                pages: http::router_with_gateway(gateway, site, oidc, demo.clone()),
                 pings: Some(Pings::new(engine.clone(), key.clone())),
                 base: BasePath::of(&process.public_url),
             }
@@ -281,6 +285,15 @@ impl Term {
         let stop = self.streams.stop_token();
         let run = async move { stop.run_until_cancelled(task).await.unwrap_or(Ok(())) };
         self.streams.spawn(name, Policy::BestEffort, run);
+    }
+
+    fn oidc_client(&self) -> anyhow::Result<Option<oidc::Client>> {
+        let options = &self.process.options;
+        let client = options.oidc.clone().map(|settings| {
+            let (proxy, authorities) = (options.proxy.clone(), &options.channel_authorities);
+            oidc::Client::new(settings, &self.link_base(), proxy, authorities)
+        });
+        client.transpose()
     }
 
     /// What links begin with.

@@ -20,6 +20,7 @@ use vigilmon_common::public_url::BasePath;
 
 use crate::api::Gateway;
 use crate::api::access::health::HealthAccess;
+use crate::api::access::oidc::OidcAccess;
 pub use crate::app::site::Site;
 use crate::metrics::metrics_page;
 use crate::token;
@@ -133,13 +134,14 @@ fn entity_tag(text: &str) -> String {
 
 /// All pages.
 pub fn router(site: Site, demo: Option<demo::Demo>) -> Router {
-    router_with_gateway(site.gateway(), site, demo)
+    router_with_gateway(site.gateway(), site, None, demo)
 }
 
-/// Like [`router`], with the gateway that the gRPC server also uses.
+/// Like [`router`], with the gateway that the gRPC server also uses, and optional single sign-on.
 pub(crate) fn router_with_gateway(
     gateway: Gateway,
     site: Site,
+    oidc: Option<OidcAccess>,
     demo: Option<demo::Demo>,
 ) -> Router {
     let health = Health::of(&site);
@@ -150,6 +152,7 @@ pub(crate) fn router_with_gateway(
         .merge(pages::router(
             gateway,
             sessions,
+            oidc,
             ack_links,
             Arc::clone(&site.public_url),
         ))

@@ -16,9 +16,9 @@ use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy};
 
-use super::parse;
 use super::{Alive, Flags, Logging, Options};
 use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
+use super::{oidc, parse};
 use crate::provision;
 use crate::smtp::{Authorities, Hello, Smtp};
 use crate::store::postgres::DatabaseUrl;
@@ -89,6 +89,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
     let smtp = smtp(daemon, &mut file, &mut problems);
     let lacks_smtp = smtp.is_none() && problems.as_slice().len() == problems_before_smtp;
     let sign_up = sign_up(flags, lacks_smtp, &mut file, &mut problems);
+    let oidc = oidc::check(&flags.oidc, &mut file, &mut problems);
     let store = store(flags, &mut file).map_err(|found| problems.extend(found));
     let keys = file.path_under("--keys", &flags.keys, "keys_dir");
     let provision = file.path_under("--provision", &flags.provision, "provision_dir");
@@ -128,6 +129,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
         channel_authorities: channel_authorities.unwrap_or_default(),
         smtp,
         sign_up,
+        oidc,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
         api_rate,

@@ -66,6 +66,7 @@ mod secrets;
 mod service;
 mod services;
 mod silences;
+mod single_sign_on;
 mod status_pages;
 mod stored_data;
 mod storms;

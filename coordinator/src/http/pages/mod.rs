@@ -32,6 +32,7 @@ use vigilmon_runtime::random;
 use super::entity_tag;
 use crate::api::access::account::AccountAccess;
 use crate::api::access::ack::AckAccess;
+use crate::api::access::oidc::OidcAccess;
 use crate::api::access::session::SessionAccess;
 use crate::api::{ApiError, Gateway, RequiredRole, Viewer};
 
@@ -60,6 +61,7 @@ mod incidents;
 mod list;
 mod live;
 mod monitor;
+mod oidc;
 mod overview;
 mod phases;
 mod project_path;
@@ -87,6 +89,7 @@ pub(super) struct Pages {
     gateway: Gateway,
     sessions: SessionAccess,
     accounts: AccountAccess,
+    oidc: Option<OidcAccess>,
     ack_links: AckAccess,
     public_url: Arc<Url>,
     /// What browsers have before the paths of the routes.
@@ -100,7 +103,7 @@ pub(super) struct Pages {
 
 impl Pages {
     const fn has_sso(&self) -> bool {
-        false
+        self.oidc.is_some()
     }
 }
 
@@ -108,12 +111,14 @@ impl Pages {
 pub(super) fn router(
     gateway: Gateway,
     sessions: SessionAccess,
+    oidc: Option<OidcAccess>,
     ack_links: AckAccess,
     public_url: Arc<Url>,
 ) -> Router {
     let pages = Pages {
         base: BasePath::of(&public_url),
         accounts: gateway.new_account_access(),
+        oidc,
         ack_links,
         sessions,
         public_url,
@@ -131,6 +136,8 @@ pub(super) fn router(
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
         .route("/sign-out", post(sign_in::out))
         .merge(account::routes())
+        .route("/account/oidc", get(oidc::start))
+        .route("/account/oidc/callback", get(oidc::callback))
         .route("/assets/{name}", get(assets::serve))
         .layer(middleware::from_fn_with_state(
             pages.clone(),
@@ -153,6 +160,8 @@ async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Res
     }
     let headers = response.headers_mut();
     let to = headers.get(LOCATION).and_then(|path| path.to_str().ok());
+    // A redirect to the OIDC provider is an absolute URL.
+    let to = to.filter(|to| to.starts_with('/'));
     if let Some(Ok(to)) = to.map(|path| HeaderValue::from_str(&pages.base.link(path))) {
         headers.insert(LOCATION, to);
     }

@@ -1,0 +1,112 @@
+//! A real OpenID Connect provider, the npm package `oidc-provider`, with one registered client.
+
+use std::time::Duration;
+
+use reqwest::Url;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::process::{Plan, Process};
+use crate::up::Options;
+use crate::visitor::Visitor;
+use crate::{ports, programs, wait};
+
+/// The registered client's secret. It has characters that must be escaped.
+pub const CLIENT_SECRET: &str = "-canary+client:secret/100%";
+const CLIENT_ID: &str = "vigilmon";
+const START_WITHIN: Duration = Duration::from_secs(60);
+
+/// The differences between providers that a client must support.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Dialect {
+    /// `client_secret_basic`, and the email address only at the userinfo endpoint.
+    Userinfo,
+    /// `client_secret_post`, the email address in the ID token, and an issuer that ends with `/`.
+    IdToken,
+}
+
+/// The provider's address is known before it starts, because it needs the coordinator's.
+pub struct Provider {
+    running: Option<(Process, TempDir)>,
+    port: u16,
+}
+
+impl Provider {
+    /// Reserves an address.
+    #[must_use]
+    pub fn stopped() -> Self {
+        Self {
+            running: None,
+            port: ports::free(),
+        }
+    }
+
+    /// The issuer URL, without a trailing slash.
+    #[must_use]
+    pub fn issuer(&self) -> String {
+        format!("http://127.0.0.1:{}", self.port)
+    }
+
+    /// Configures a coordinator to use it, with variables that flags can override.
+    #[must_use]
+    pub fn configure(&self, options: Options) -> Options {
+        options
+            .env("VIGILMON_OIDC_ISSUER", &self.issuer())
+            .env("VIGILMON_OIDC_CLIENT_ID", CLIENT_ID)
+            .env("VIGILMON_OIDC_CLIENT_SECRET", CLIENT_SECRET)
+    }
+
+    /// Starts or restarts it with a new signing key, for the dashboard at `public_url`.
+    pub fn start(&mut self, public_url: &str, dialect: Dialect) {
+        self.stop();
+        let (slash, client_auth) = match dialect {
+            Dialect::Userinfo => ("", "client_secret_basic"),
+            Dialect::IdToken => ("/", "client_secret_post"),
+        };
+        let settings = json!({
+            "issuer": self.issuer() + slash,
+            "client_id": CLIENT_ID,
+            "client_secret": CLIENT_SECRET,
+            "client_auth": client_auth,
+            "redirect_uri": format!("{public_url}/account/oidc/callback"),
+            "email_in_id_token": dialect == Dialect::IdToken,
+        });
+        let folder = TempDir::with_prefix("vigilmon-oidc-").expect("a directory can be created");
+        let mut process = Plan::new(programs::node_packages().join("node"))
+            .args([programs::tests().join("apps/oidc/provider.mjs")])
+            .args([settings.to_string()])
+            .folder(programs::node_packages())
+            .start(&folder.path().join("log"));
+        wait::until_true("the provider listens", START_WITHIN, || {
+            process.must_run();
+            process.log().contains("listening")
+        });
+        self.running = Some((process, folder));
+    }
+
+    /// Stops it.
+    pub fn stop(&mut self) {
+        drop(self.running.take());
+    }
+
+    /// Signs in the user with these claims, or cancels for null. Returns the callback URL.
+    #[track_caller]
+    #[must_use]
+    pub fn authorize(&self, authorization_url: &str, claims: &Value) -> String {
+        let browser = Visitor::at(&self.issuer());
+        let next = |url: &str| -> Url {
+            let page = browser.get(url).expect(303);
+            let location = page.location().expect("a redirect has a target");
+            page.url.join(location).expect("a valid redirect")
+        };
+        let mut interaction = next(authorization_url);
+        assert!(
+            interaction.path().starts_with("/interaction/"),
+            "{interaction}"
+        );
+        interaction
+            .query_pairs_mut()
+            .append_pair("claims", &claims.to_string());
+        next(next(interaction.as_str()).as_str()).into()
+    }
+}
