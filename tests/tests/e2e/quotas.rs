@@ -7,7 +7,9 @@ use vigilmon_tests::agent::Agent;
 use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::mail::MailServer;
-use vigilmon_tests::receiver::Receiver;
+use vigilmon_tests::process::Plan;
+use vigilmon_tests::programs;
+use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -31,7 +33,7 @@ struct Acme {
 
 impl Acme {
     fn start(options: &Options, flags: &str) -> Self {
-        let up = Up::start(options);
+        let up = Up::start(&options.clone().args(&["--api-rate", "0"]));
         let operator = up.cli();
         operator.ok(&words("region add shared"));
         operator.ok(&words(&format!("project add acme --trusted {flags}")));
@@ -248,6 +250,15 @@ fn every_other_resource_has_its_limit() {
     for _ in 0..OTHERS {
         acme.rest.post("/agent-tokens", &token).data(201);
     }
+    let invite = |n| {
+        let invitation = json!({"email": format!("{n}@example.com"), "role": "viewer"});
+        acme.rest.post("/members", &invitation)
+    };
+    for n in 0..OTHERS {
+        invite(n).data(201);
+    }
+    assert!(invite(OTHERS).error(409).contains("limit of 20 members"));
+
     acme.ok("region remove n1");
     acme.rejects("agent token add --region more", "limit of 20 agent tokens");
     assert_eq!(acme.used("regions"), OTHERS - 1);
@@ -275,13 +286,54 @@ fn revoked_tokens_do_not_count_and_do_not_accumulate() {
 }
 
 #[test]
+fn revoked_agents_do_not_count_and_do_not_accumulate() {
+    const CONNECTED: &str = "session established";
+    let acme = Acme::start(&Options::coordinator(), "--plan free");
+    let new_token = || acme.cli.json(&words("agent token add --region own"));
+    // Runs an agent until it logs the expected text.
+    let run = |token: &Value, name: &str, expected: &str| {
+        let flags = format!(
+            "--coordinator https://{} --region own --name {name}",
+            acme.up.grpc()
+        );
+        let mut agent = Plan::new(programs::vigilmon("vigilmon-agent"))
+            .args(words(&flags))
+            .env("VIGILMON_AGENT_TOKEN", token["token"].as_str().unwrap())
+            .args(["--ca-file"])
+            .args([acme.up.authority()])
+            .args(["--data", name])
+            .folder(acme.up.folder())
+            .start(&acme.up.folder().join(format!("{name}.log")));
+        wait::until_true(expected, SOON, || {
+            agent.must_run();
+            agent.log().contains(expected)
+        });
+    };
+    let first = new_token();
+    for n in 0..OTHERS {
+        run(&first, &format!("n{n}"), CONNECTED);
+    }
+    run(&first, "rejected", "limit of 20 agents");
+    acme.ok("agent revoke n0");
+    run(&first, "replacement", CONNECTED);
+
+    acme.ok(&format!(
+        "agent token revoke {}",
+        first["id"].as_str().unwrap()
+    ));
+    run(&new_token(), "last", CONNECTED);
+    assert_eq!(acme.used("agents"), 1);
+    assert_eq!(acme.cli.rows(&words("agent list")).len(), OTHERS + 1);
+}
+
+#[test]
 fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
     const LIMIT: &str = "has reached its limit of 3 emails per day";
     let (smtp, receiver) = (MailServer::start(), Receiver::start());
     let options = Options::coordinator().smtp(&smtp);
     let mut acme = Acme::start(&options, "--max-mails 3");
     acme.ok(&format!(
-        "channel add hook --webhook {}",
+        "channel add hook --secret {SECRET} --webhook {}",
         receiver.url("hook")
     ));
     acme.ok("channel add one --email a@example.com --fallback hook");
