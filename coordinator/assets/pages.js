@@ -25,7 +25,7 @@ function show(html) {
   keepingInput(() => morphChildren(main, template.content));
   localize(main);
   const verdict = main.querySelector("h1");
-  if (verdict) document.title = `${verdict.textContent.trim()} · Vigilmon`;
+  if (verdict) document.title = `${verdict.textContent.trim()} · ${document.body.dataset.titleSuffix}`;
 }
 
 // How many heartbeats are down or late, in the navigation.
@@ -137,6 +137,17 @@ document.addEventListener("input", (event) => {
     history.replaceState(null, "", query.size ? `${form.action.split("?")[0]}?${query}` : form.action);
     refresh();
   }, 200);
+});
+
+// Closes the project switcher on Escape or a click elsewhere.
+const switcher = document.querySelector(".switcher");
+document.addEventListener("click", (event) => {
+  if (switcher && !switcher.contains(event.target)) switcher.open = false;
+});
+switcher?.addEventListener("keydown", (event) => {
+  if (event.key !== "Escape") return;
+  switcher.open = false;
+  switcher.querySelector("summary").focus();
 });
 
 // A row of a list leads where its name does; a selection of text is left alone.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use http::{HeaderMap, header};
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::account::Account;
+use vigilmon_common::account::{Account, Email};
 use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 
@@ -173,6 +173,14 @@ impl Viewer {
         match &*self.caller {
             Caller::Token(user) => Some(&user.token),
             Caller::Account { .. } => None,
+        }
+    }
+
+    /// The address of the caller's account. `None` for a token.
+    pub(crate) fn email(&self) -> Option<&Email> {
+        match &*self.caller {
+            Caller::Token(_) => None,
+            Caller::Account { email, .. } => Some(email),
         }
     }
 

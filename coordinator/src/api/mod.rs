@@ -22,7 +22,7 @@ use crate::web_sessions::WebSessions;
 mod delegate;
 
 pub(crate) mod access;
-mod audit;
+pub(crate) mod audit;
 mod backup;
 pub(crate) mod channel;
 mod config;
@@ -50,7 +50,7 @@ mod sign_in;
 pub(crate) mod silence;
 pub(crate) mod status_page;
 mod surroundings;
-mod token;
+pub(crate) mod token;
 mod trust;
 mod uptime;
 mod user;

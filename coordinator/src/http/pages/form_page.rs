@@ -259,12 +259,12 @@ impl<M: Default + 'static> Asking<'_, M> {
 }
 
 /// Calls `commit`, unless the form has `problems`. Then it fails with them and with those of `validate`.
-pub(super) async fn submit<'a, R, T, V, C>(
-    ctx: &'a Editor,
+pub(super) async fn submit<'a, X, R, T, V, C>(
+    ctx: &'a X,
     problems: Problems,
     request: R,
-    validate: impl FnOnce(&'a Editor, R) -> V,
-    commit: impl FnOnce(&'a Editor, R) -> C,
+    validate: impl FnOnce(&'a X, R) -> V,
+    commit: impl FnOnce(&'a X, R) -> C,
 ) -> api::Result<T>
 where
     V: Future<Output = api::Result<()>>,

@@ -15,7 +15,7 @@ use vigilmon_common::project::ProjectName;
 
 use super::project_path::{self, LeavesProject};
 use super::{PART_HEADER, Pages, failed, refused, see_other};
-use crate::api::{Editor, Viewer};
+use crate::api::{Admin, Editor, RequiredRole, Viewer};
 use crate::http::host_of;
 
 /// Longest own path that a sign-in leads back to.
@@ -71,6 +71,7 @@ impl FromRequestParts<Pages> for Viewer {
                     None => no_access(parts, &format!("{}/", home.dashboard_path())),
                 }
             }
+            None if has_account(pages, &parts.headers) => no_access(parts, "/account"),
             None => signed_out(parts),
         };
         Err((Extension(LeavesProject), rejection).into_response())
@@ -82,6 +83,11 @@ pub(super) fn select(user: Viewer, project: &str) -> Option<Viewer> {
     // An empty name would select the user's own project.
     let name = ProjectName::parse(project).ok()?;
     user.in_project(name.as_str()).ok()
+}
+
+/// Whether the request has an account session. An account without a project has no [`Viewer`].
+fn has_account(pages: &Pages, headers: &HeaderMap) -> bool {
+    cookies(headers, &pages.public_url).any(|secret| pages.gateway.account(secret).is_some())
 }
 
 fn is_from_script(parts: &Parts) -> bool {
@@ -123,16 +129,33 @@ impl FromRequestParts<Pages> for Editor {
 
     async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
         let viewer = Viewer::from_request_parts(parts, pages).await?;
-        if let Ok(editor) = Self::try_from(&viewer) {
-            return Ok(editor);
-        }
-        Err(refused(
-            StatusCode::FORBIDDEN,
-            "Permission denied",
-            "You are signed in with the viewer role, which is read-only.",
-            "To make changes, sign in with a token that has the editor role.",
-        ))
+        Self::try_from(&viewer).map_err(|_| lacks_role(&viewer, RequiredRole::Editor))
     }
+}
+
+impl FromRequestParts<Pages> for Admin {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
+        let viewer = Viewer::from_request_parts(parts, pages).await?;
+        Self::try_from(&viewer).map_err(|_| lacks_role(&viewer, RequiredRole::Admin))
+    }
+}
+
+fn lacks_role(viewer: &Viewer, required: RequiredRole) -> Response {
+    let (limit, goal) = match required {
+        RequiredRole::Viewer | RequiredRole::Editor => ("is read-only", "make changes"),
+        RequiredRole::Admin | RequiredRole::Operator => {
+            ("cannot access members, tokens or the audit log", "continue")
+        }
+    };
+    let (role, required) = (viewer.role().as_str(), required.as_str());
+    let text = format!("You are signed in with the {role} role, which {limit}.");
+    let hint = match viewer.email() {
+        Some(_) => format!("To {goal}, ask an admin of the project for the {required} role."),
+        None => format!("To {goal}, sign in with a token that has the {required} role."),
+    };
+    refused(StatusCode::FORBIDDEN, "Permission denied", &text, &hint)
 }
 
 /// Where to sign in, and then come back to `to`.

@@ -33,6 +33,33 @@ pub(super) struct Asked {
     page: String,
 }
 
+/// The position in a list that the API layer pages with tokens.
+#[derive(Default, Deserialize)]
+pub(crate) struct Cursor {
+    #[serde(default)]
+    after: String,
+}
+
+/// The paths of the first and the next page, unless this page is the first or the last.
+pub(super) struct Paging {
+    pub(super) first: Option<&'static str>,
+    pub(super) next: Option<String>,
+}
+
+impl Cursor {
+    pub(super) fn token(&self) -> String {
+        self.after.clone()
+    }
+
+    pub(super) fn paging(&self, list: &'static str, next_token: &str) -> Paging {
+        let encoded: String = url::form_urlencoded::byte_serialize(next_token.as_bytes()).collect();
+        Paging {
+            first: (!self.after.is_empty()).then_some(list),
+            next: (!encoded.is_empty()).then(|| format!("{list}?after={encoded}")),
+        }
+    }
+}
+
 /// Which of them, and which page.
 pub(super) struct Filter {
     listed: &'static Listed,

@@ -69,9 +69,11 @@ mod response_times;
 pub(crate) mod routes;
 mod routing;
 mod schedule;
+mod settings;
 mod sign_in;
 mod silences;
 mod status_pages;
+mod switcher;
 mod uptime;
 
 /// A page asks for its main part alone by this header.
@@ -201,6 +203,13 @@ struct Frame {
     who: String,
     role: &'static str,
     may_act: bool,
+    is_admin: bool,
+    /// Whether the user signed in with an account, and not with a token or a sign-in link.
+    has_account: bool,
+    /// Whether the user can create the installation's first account.
+    offers_setup: bool,
+    /// The projects that the user can switch to.
+    projects: switcher::ProjectList,
     /// Open incidents.
     open: usize,
     /// How the heartbeats stand.
@@ -222,9 +231,21 @@ impl Frame {
             who: ctx.name(),
             role: ctx.role().as_str(),
             may_act: ctx.has_role(RequiredRole::Editor),
+            is_admin: ctx.has_role(RequiredRole::Admin),
+            has_account: ctx.email().is_some(),
+            offers_setup: ctx.has_role(RequiredRole::Operator) && !pages.accounts.has_accounts(),
+            projects: switcher::ProjectList::for_menu(ctx),
             open: ctx.incidents(true).len(),
             heartbeats: heartbeats::counts(&ctx.heartbeat_statuses().read()),
             mark: live::mark(pages, ctx),
+        }
+    }
+
+    /// The end of the page title, which distinguishes the browser tabs of different projects.
+    fn title_suffix(&self) -> String {
+        match self.project.id.is_default() {
+            true => "Vigilmon".to_owned(),
+            false => format!("{} · Vigilmon", self.project.name),
         }
     }
 
@@ -441,6 +462,7 @@ mod tests {
         for folder in [
             "templates/pages",
             "templates/pages/account",
+            "templates/pages/settings",
             "assets",
             "assets/status",
         ] {

@@ -10,7 +10,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use super::form_page::FORM_MAX;
 use super::{
     Pages, agents, channels, check, heartbeat, heartbeats, incident, incidents, live, monitor,
-    overview, routing, status_pages,
+    overview, routing, settings, status_pages, switcher,
 };
 
 /// A row of [`PROJECT_PAGES`].
@@ -88,6 +88,17 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::take_back;
 
     Get       "/agents" agents::page;
+
+    Get       "/settings/members" settings::members::page;
+    Post      "/settings/members" settings::members::invite;
+    Post      "/settings/members/role" settings::members::set_role;
+    Post      "/settings/members/remove" settings::members::remove;
+    Get       "/settings/tokens" settings::tokens::page;
+    Post      "/settings/tokens" settings::tokens::create;
+    Post      "/settings/tokens/{id}/revoke" settings::tokens::revoke;
+    Get       "/settings/plan" settings::plan::page;
+    Get       "/settings/audit" settings::audit::page;
+    Get       "/settings/all-projects" switcher::page;
 };
 
 /// Serves [`PROJECT_PAGES`] without a prefix.

@@ -1,0 +1,69 @@
+//! The settings of a project: members, API tokens, plan usage and the audit log. Every role can
+//! view the plan. The other pages are for admins.
+
+use axum::http::StatusCode;
+use vigilmon_common::account::MemberRole;
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::v1;
+
+use super::fields::in_words;
+
+pub(super) mod audit;
+pub(super) mod members;
+pub(super) mod plan;
+pub(super) mod tokens;
+
+/// The entry in the navigation.
+const HERE: &str = "settings";
+/// The fields of the forms on these pages.
+const FIELDS: [&str; 4] = ["email", "label", "role", "ttl"];
+
+/// The errors of a form that is displayed again with its input.
+struct FormErrors(Problems);
+
+impl FormErrors {
+    fn none() -> Self {
+        Self(Problems::none())
+    }
+
+    /// The errors of one field.
+    fn of(&self, field: &str) -> String {
+        self.matching(|other| other == field)
+    }
+
+    /// The errors that belong to no field, such as an exceeded quota.
+    fn general(&self) -> String {
+        self.matching(|field| !FIELDS.contains(&field))
+    }
+
+    fn matching(&self, matches: impl Fn(&str) -> bool) -> String {
+        let problems = self.0.as_slice().iter().filter(|it| matches(&it.field));
+        problems.map(in_words).collect::<Vec<_>>().join("\n")
+    }
+
+    fn status(&self) -> StatusCode {
+        match self.0.is_empty() {
+            true => StatusCode::OK,
+            false => StatusCode::UNPROCESSABLE_ENTITY,
+        }
+    }
+}
+
+/// An unknown role becomes `Unspecified`, which the API layer rejects.
+fn parse_role(text: &str) -> v1::Role {
+    match text.parse() {
+        Ok(MemberRole::Admin) => v1::Role::Admin,
+        Ok(MemberRole::Editor) => v1::Role::Editor,
+        Ok(MemberRole::Viewer) => v1::Role::Viewer,
+        Err(_) => v1::Role::Unspecified,
+    }
+}
+
+const fn role_name(role: v1::Role) -> &'static str {
+    match role {
+        v1::Role::Admin => "admin",
+        v1::Role::Editor => "editor",
+        v1::Role::Viewer => "viewer",
+        v1::Role::Unspecified => "unknown",
+    }
+}

@@ -1,0 +1,45 @@
+//! The audit log, newest first.
+
+use askama::Template;
+use axum::extract::{Query, State};
+use vigilmon_proto::{convert, v1};
+
+use super::HERE;
+use crate::api::{self, Admin};
+use crate::http::pages::format::When;
+use crate::http::pages::list::{Cursor, Paging};
+use crate::http::pages::{Frame, PageResult, Pages, Wanted};
+
+#[derive(Template)]
+#[template(path = "pages/settings/audit.html", blocks = ["main"])]
+struct AuditPage {
+    frame: Frame,
+    rows: Vec<Row>,
+    paging: Paging,
+}
+
+struct Row {
+    at: Option<When>,
+    entry: v1::AuditEntry,
+}
+
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    wanted: Wanted,
+    Query(cursor): Query<Cursor>,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, HERE, "Audit log");
+    let page_token = cursor.token();
+    let listed = api::audit::list(&ctx, request!(ListAuditEntriesRequest { page_token })).await?;
+    let row = |entry: v1::AuditEntry| Row {
+        at: entry.time.as_ref().map(convert::time).map(When::at),
+        entry,
+    };
+    let page = AuditPage {
+        frame,
+        rows: listed.entries.into_iter().map(row).collect(),
+        paging: cursor.paging("/settings/audit", &listed.next_page_token),
+    };
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+}

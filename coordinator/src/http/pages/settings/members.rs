@@ -1,0 +1,126 @@
+//! Members and invitations. An invitation link appears only in the response to the form that created
+//! it, and only if the API layer returns it.
+
+use askama::Template;
+use axum::extract::{Query, State};
+use axum::response::IntoResponse;
+use axum::{Extension, Form};
+use serde::Deserialize;
+use vigilmon_proto::v1;
+
+use super::{FormErrors, HERE, parse_role, role_name};
+use crate::api::{self, Admin, ApiError};
+use crate::http::pages::form_page::of_fields;
+use crate::http::pages::list::{Cursor, Paging};
+use crate::http::pages::project_path::LeavesProject;
+use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
+
+const LIST: &str = "/settings/members";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Input {
+    email: String,
+    role: String,
+}
+
+struct Row {
+    email: String,
+    role: &'static str,
+    is_invited: bool,
+    is_self: bool,
+}
+
+#[derive(Template)]
+#[template(path = "pages/settings/members.html", blocks = ["main"])]
+struct MembersPage {
+    frame: Frame,
+    rows: Vec<Row>,
+    paging: Paging,
+    input: Input,
+    errors: FormErrors,
+    /// The invitation that this request created.
+    invitation: Option<v1::Invitation>,
+}
+
+impl MembersPage {
+    async fn load(pages: &Pages, ctx: &Admin, cursor: &Cursor) -> api::Result<Self> {
+        let frame = Frame::new(pages, ctx, HERE, "Members");
+        let page_token = cursor.token();
+        let listed = api::member::list(ctx, request!(ListMembersRequest { page_token })).await?;
+        let row = |member: v1::Member| Row {
+            role: role_name(member.role()),
+            is_invited: member.state() == v1::MemberState::Invited,
+            is_self: is_self(ctx, &member.email),
+            email: member.email,
+        };
+        Ok(Self {
+            frame,
+            rows: listed.members.into_iter().map(row).collect(),
+            paging: cursor.paging(LIST, &listed.next_page_token),
+            input: Input::default(),
+            errors: FormErrors::none(),
+            invitation: None,
+        })
+    }
+}
+
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    wanted: Wanted,
+    Query(cursor): Query<Cursor>,
+) -> PageResult {
+    let page = MembersPage::load(&pages, &ctx, &cursor).await?;
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+}
+
+pub(crate) async fn invite(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    wanted: Wanted,
+    Form(input): Form<Input>,
+) -> PageResult {
+    let request = request!(CreateInvitationRequest {
+        email: input.email.clone(),
+        role: parse_role(&input.role).into()
+    });
+    let invited = api::member::invite(&ctx, request).await;
+    let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
+    match invited {
+        Ok(invitation) => page.invitation = Some(invitation),
+        Err(ApiError::Exists { .. }) => {
+            page.input = input;
+            let (message, remedy) = ("is already a member", "change the role in the list below");
+            page.errors.0.add("email", message, remedy);
+        }
+        Err(error) => (page.input, page.errors) = (input, FormErrors(of_fields(error)?)),
+    }
+    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    Ok((page.errors.status(), response).into_response())
+}
+
+pub(crate) async fn set_role(ctx: Admin, Form(input): Form<Input>) -> PageResult {
+    let role = parse_role(&input.role);
+    // Users who demote themselves can no longer open the list.
+    let loses_access = role != v1::Role::Admin && is_self(&ctx, &input.email);
+    let request = request!(UpdateMemberRequest {
+        email: input.email,
+        role: role.into()
+    });
+    api::member::update(&ctx, request).await?;
+    Ok(see_other(if loses_access { "/" } else { LIST }))
+}
+
+pub(crate) async fn remove(ctx: Admin, Form(input): Form<Input>) -> PageResult {
+    let leaves = is_self(&ctx, &input.email);
+    api::member::delete(&ctx, request!(DeleteMemberRequest { email: input.email })).await?;
+    Ok(match leaves {
+        true => (Extension(LeavesProject), see_other("/")).into_response(),
+        false => see_other(LIST),
+    })
+}
+
+fn is_self(ctx: &Admin, email: &str) -> bool {
+    ctx.email().is_some_and(|own| own.as_str() == email)
+}

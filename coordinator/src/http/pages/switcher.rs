@@ -1,0 +1,74 @@
+//! The project switcher in the navigation, and the searchable list for users with more projects than
+//! the switcher shows.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Query, State};
+use axum::response::Response;
+use serde::Deserialize;
+use vigilmon_common::project::Project;
+
+use super::{Frame, Pages, Wanted};
+use crate::api::Viewer;
+
+/// Projects in the switcher, which is part of every page.
+const MENU_MAX: usize = 12;
+/// Projects on the list page. The others are found by searching.
+const LIST_MAX: usize = 1000;
+
+/// The first of the projects that a user can open, by name.
+#[derive(Default)]
+pub(super) struct ProjectList {
+    pub(super) shown: Vec<Arc<Project>>,
+    pub(super) total: usize,
+}
+
+impl ProjectList {
+    pub(super) fn for_menu(ctx: &Viewer) -> Self {
+        Self::matching(ctx, "", MENU_MAX)
+    }
+
+    fn matching(ctx: &Viewer, text: &str, limit: usize) -> Self {
+        let projects = ctx.projects().into_iter().map(|(project, _)| project);
+        let mut shown: Vec<_> = projects
+            .filter(|project| project.name.as_str().contains(text))
+            .collect();
+        let total = shown.len();
+        shown.truncate(limit);
+        Self { shown, total }
+    }
+
+    pub(super) fn is_truncated(&self) -> bool {
+        self.total > self.shown.len()
+    }
+}
+
+#[derive(Deserialize)]
+pub(super) struct Search {
+    #[serde(default)]
+    q: String,
+}
+
+#[derive(Template)]
+#[template(path = "pages/projects.html", blocks = ["main"])]
+struct ProjectsPage {
+    frame: Frame,
+    text: String,
+    found: ProjectList,
+}
+
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: Wanted,
+    Query(search): Query<Search>,
+) -> Response {
+    let text = search.q.trim().to_lowercase();
+    let page = ProjectsPage {
+        frame: Frame::new(&pages, &ctx, "projects", "Projects"),
+        found: ProjectList::matching(&ctx, &text, LIST_MAX),
+        text,
+    };
+    wanted.answer(&page.frame, &page, &page.as_main())
+}
