@@ -1,7 +1,7 @@
 //! The runtime on which in-process servers live, and plain HTTP requests from blocking tests.
 
 use std::future::Future;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -49,9 +49,14 @@ pub struct Served<S> {
 impl<S: Default + Send + 'static> Served<S> {
     /// Serves on a free port of loopback.
     pub fn start(router: axum::Router<Shared<S>>) -> Self {
+        Self::start_at(Ipv4Addr::LOCALHOST, router)
+    }
+
+    /// Serves on a free port of a local address.
+    pub fn start_at(ip: Ipv4Addr, router: axum::Router<Shared<S>>) -> Self {
         let shared = Shared(Arc::default());
         let router = router.with_state(shared.clone());
-        let listener = wait_for(TcpListener::bind("127.0.0.1:0")).expect("loopback has free ports");
+        let listener = wait_for(TcpListener::bind((ip, 0))).expect("the address is local");
         let address = listener.local_addr().expect("a listener has an address");
         let task = runtime().spawn(async move {
             axum::serve(listener, router)

@@ -1,9 +1,15 @@
 //! Command prefixes that run a program in its own namespaces, for `Plan::within`.
 
 use std::ffi::OsString;
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use rustix::process::getuid;
+
+use crate::process::Plan;
+
+/// Set for the process that [`enter_network_with`] starts.
+const INSIDE: &str = "VIGILMON_TEST_IN_NAMESPACE";
 
 /// `unshare` with these options, in a user namespace unless the tests run as root.
 #[must_use]
@@ -14,6 +20,38 @@ pub fn unshare(options: &[&str]) -> Vec<OsString> {
     };
     let words = [&["unshare"], user, options, &["--"]].concat();
     words.into_iter().map(OsString::from).collect()
+}
+
+/// Runs the current test again in a network namespace that has `address` on its loopback interface
+/// and no route out. Returns `true` in that process, and `false` in the original one after it has passed.
+///
+/// # Panics
+/// The test failed in the namespace.
+#[must_use]
+pub fn enter_network_with(address: Ipv4Addr) -> bool {
+    if std::env::var_os(INSIDE).is_some() {
+        return true;
+    }
+    let script = "ip link set lo up && ip address add \"$0/32\" dev lo && exec \"$@\"";
+    // The PID namespace ends the test's servers together with it.
+    let mut within = unshare(&["--net", "--pid", "--fork", "--kill-child", "--mount-proc"]);
+    within.extend(["sh", "-c", script, &address.to_string()].map(OsString::from));
+    let thread = std::thread::current();
+    let test = thread.name().expect("a test's thread has its name");
+    let plan = Plan::new(std::env::current_exe().expect("the test binary has a path"))
+        .args(["--exact", test])
+        .env(INSIDE, "1")
+        .within(&within);
+    let settings = std::env::vars().filter(|(name, _)| name.starts_with("VIGILMON_TEST_"));
+    let done = plan.command().envs(settings).output();
+    let done = done.expect("unshare can be started");
+    let [out, err] = [&done.stdout, &done.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    // A name that matches no test would also exit with 0.
+    assert!(
+        done.status.success() && out.contains(" 1 passed"),
+        "{out}{err}"
+    );
+    false
 }
 
 /// Shows `directory` as `/var/lib`, where the CLI looks for `vigilmon/context.toml`.

@@ -3,6 +3,7 @@
 //! Regions are told apart by the `User-Agent` of Vigilmon's agents.
 
 use std::collections::HashMap;
+use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
@@ -122,9 +123,15 @@ impl Target {
     /// Starts a site that is well.
     #[must_use]
     pub fn start() -> Self {
+        Self::start_at(Ipv4Addr::LOCALHOST)
+    }
+
+    /// Starts a healthy site on a local address.
+    #[must_use]
+    pub fn start_at(ip: Ipv4Addr) -> Self {
         let router = axum::Router::new().fallback(answer);
         Self {
-            served: Served::start(router),
+            served: Served::start_at(ip, router),
         }
     }
 

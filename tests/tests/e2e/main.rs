@@ -47,6 +47,7 @@ mod outbound_proxy;
 mod pages;
 mod ping;
 mod project_regions;
+mod project_pages;
 mod projects;
 mod promises;
 mod provisioning;

@@ -185,24 +185,53 @@ fn no_page_below_a_path_leads_or_reaches_out_of_it() {
     }
 
     scene.sign_in(&browser);
-    let mut left = BTreeSet::from([scene.url("/"), scene.url("/monitors/none")]);
-    let mut seen = BTreeMap::new();
-    while let Some(page) = left.pop_first() {
-        let pages = leads_to(&scene, &browser, &page);
-        seen.insert(page, browser.text("h1"));
-        left.extend(pages.into_iter().filter(|page| !seen.contains_key(page)));
-    }
-    let titles: BTreeSet<&str> = seen.values().map(String::as_str).collect();
-    for title in [
+    let titles = [
         "demo-api",
         "demo-job",
         "Edit demo-job",
-        "New heartbeat",
         "3 agents connected",
-        "Not found",
-    ] {
-        assert!(titles.contains(title), "{title} is not among {seen:#?}");
+    ];
+    crawl(&scene, &browser, "", &titles);
+
+    let cli = scene.up.cli();
+    cli.ok(&["project", "add", "acme"]);
+    cli.ok(&[
+        "--project",
+        "acme",
+        "heartbeat",
+        "add",
+        "acme-job",
+        "--every",
+        "1h",
+    ]);
+    let titles = ["acme-job", "Edit acme-job"];
+    let outside = crawl(&scene, &browser, "/projects/acme", &titles);
+    // The switcher's link to `default`, and the pages that belong to no project.
+    let expected = ["/", "/account/setup", "/api/docs", "/sign-in"].map(|path| scene.url(path));
+    assert_eq!(outside, expected.into());
+}
+
+/// Visits every page that can be reached below `prefix`, and fails unless the titles are among them.
+/// Returns the links that lead elsewhere.
+fn crawl(scene: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTreeSet<String> {
+    let start = scene.url(&format!("{prefix}/"));
+    let mut left = BTreeSet::from([start.clone(), format!("{start}monitors/none")]);
+    let (mut seen, mut outside) = (BTreeMap::new(), BTreeSet::new());
+    while let Some(page) = left.pop_first() {
+        if !page.starts_with(&start) {
+            outside.insert(page);
+            continue;
+        }
+        let pages = leads_to(scene, browser, &page);
+        seen.insert(page, browser.text("h1"));
+        left.extend(pages.into_iter().filter(|page| !seen.contains_key(page)));
     }
+    let in_every_project = ["New heartbeat", "Members", "Audit log", "Not found"];
+    for title in titles.iter().chain(&in_every_project) {
+        let is_seen = seen.values().any(|seen| seen == title);
+        assert!(is_seen, "{title} is not among {seen:#?}");
+    }
+    outside
 }
 
 #[test]
@@ -249,6 +278,9 @@ fn cookies_redirects_and_probes_know_the_path() {
         let pair = cookie.split(';').next().unwrap();
         let page = ask(Method::GET, &scene.url("/agents"), &[("cookie", pair)]).unwrap();
         assert_eq!(page.status, 200);
+        let in_project = scene.url("/projects/default/monitors");
+        let moved = ask(Method::GET, &in_project, &[("cookie", pair)]).unwrap();
+        assert_eq!(moved.headers["location"], "/status/projects/default/");
         for foreign in [
             "%2F%2Fevil.example",
             "%2F..%2Fother",

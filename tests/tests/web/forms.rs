@@ -13,7 +13,8 @@ use crate::heartbeats::fill;
 /// The inbox of the receiver.
 const HOOK: &str = "hook";
 
-fn heading_is(browser: &Browser, what: &str) {
+#[track_caller]
+pub(crate) fn heading_is(browser: &Browser, what: &str) {
     wait::until_true(what, SOON, || browser.text("h1") == what);
 }
 

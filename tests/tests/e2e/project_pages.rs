@@ -1,0 +1,214 @@
+//! The dashboard under `/projects/NAME`, the project switcher and the settings pages.
+
+use vigilmon_tests::background::ask;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Page, Visitor};
+
+const ADMIN: &str = "admin@example.com";
+const MEMBER: &str = "member@example.com";
+
+/// The text between two markers of a page.
+#[track_caller]
+fn between<'a>(page: &'a Page, start: &str, end: &str) -> &'a str {
+    let rest = page.body.split_once(start).map(|(_, rest)| rest);
+    let found = rest.and_then(|rest| rest.split_once(end));
+    found
+        .unwrap_or_else(|| panic!("no {start}: {}", page.body))
+        .0
+}
+
+#[track_caller]
+fn secret(page: &Page) -> &str {
+    between(page, "id=\"made-secret\" class=\"url\">", "<")
+}
+
+#[track_caller]
+fn redirects(page: Page, to: &str) {
+    assert_eq!(page.expect(303).location(), Some(to));
+}
+
+#[test]
+fn pages_redirects_and_links_stay_in_the_project_of_the_path() {
+    let up = Up::start(&Options::new());
+    let cli = up.cli();
+    let operator = Visitor::operator(&up);
+    assert!(!operator.get("/").expect(200).body.contains("switcher"));
+    for project in ["acme", "other"] {
+        cli.ok(&["project", "add", project]);
+    }
+    let created = operator.post("/projects/acme/settings/tokens", &[("role", "editor")]);
+    let tenant = Visitor::with_token(&up, secret(&created));
+
+    redirects(tenant.get("/"), "/projects/acme/");
+    redirects(tenant.get("/projects/acme/monitors"), "/projects/acme/");
+    let overview = tenant
+        .get("/projects/acme")
+        .shows("vigilmon --project acme monitor add");
+    let overview = overview.shows("data-stream=\"/projects/acme/live\"");
+    let overview = overview
+        .shows("href=\"/assets/pages.css\"")
+        .shows("action=\"/sign-out\"");
+    assert!(!overview.body.contains("switcher"));
+    tenant.get("/projects/acme/agents").shows("eu-west");
+    tenant
+        .get("/projects/acme/new/monitor/http")
+        .shows("value=\"eu-west\"");
+    let missing = tenant.get("/projects/acme/monitors/none").expect(404);
+    missing.shows("<a href=\"/projects/acme/\">");
+    let to_sign_in = Visitor::new(&up).get("/projects/acme/agents?a=b");
+    redirects(
+        to_sign_in,
+        "/sign-in?to=%2Fprojects%2Facme%2Fagents%3Fa%3Db",
+    );
+
+    let fields = [("name", "backup"), ("every", "1h")];
+    let saved = tenant
+        .post("/projects/acme/heartbeats/new", &fields)
+        .expect(303);
+    let path = saved.location().unwrap();
+    tenant.get(path).expect(200).shows(&up.url("/ping/"));
+    let unprefixed = path.strip_prefix("/projects/acme").unwrap();
+    operator.get(path).expect(200);
+    operator.get(unprefixed).expect(404);
+    operator
+        .get(&format!("/projects/other{unprefixed}"))
+        .expect(404);
+    operator
+        .get("/projects/default/heartbeats")
+        .shows("No heartbeats yet");
+
+    let denied = tenant.get("/projects/other/").expect(403).body;
+    for path in [
+        "/projects/none/",
+        "/projects/No%20Name/",
+        "/projects/default/",
+        "/agents",
+        "/projects/other/live",
+    ] {
+        assert_eq!(tenant.get(path).expect(403).body, denied, "{path}");
+    }
+    tenant.post("/heartbeats/new", &fields).expect(403);
+    let cookie = tenant.cookie_header();
+    let from_elsewhere = [
+        ("cookie", cookie.as_str()),
+        ("sec-fetch-site", "cross-site"),
+    ];
+    let pause = up.url(&format!("{path}/pause"));
+    assert_eq!(
+        ask(http::Method::POST, &pause, &from_elsewhere)
+            .unwrap()
+            .status,
+        403
+    );
+
+    let menu = operator
+        .get("/projects/acme/")
+        .shows("<a href=\"/projects/other/\">");
+    assert!(!menu.body.contains("all-projects"));
+    for number in 0..10 {
+        cli.ok(&["project", "add", &format!("team-{number}")]);
+    }
+    let menu = operator.get("/").shows("All 13 projects");
+    assert!(!menu.body.contains("team-9"));
+    let found = operator.get("/settings/all-projects?q=+TEAM-9");
+    let found = between(&found, "<main", "</main>");
+    assert!(
+        found.contains("/projects/team-9/") && !found.contains("team-8"),
+        "{found}"
+    );
+}
+
+#[test]
+fn admins_manage_members_and_tokens_and_read_the_audit_log() {
+    let up = Up::start(&Options::new());
+    let cli = up.cli();
+    cli.ok(&["project", "add", "acme", "--plan", "paid", "--trusted"]);
+    let at = |page: &str| format!("/projects/acme/settings/{page}");
+    let operator = Visitor::operator(&up);
+    operator.get("/").shows("href=\"/account/setup\"");
+    let invite =
+        |by: &Visitor, email, role| by.post(&at("members"), &[("email", email), ("role", role)]);
+    let admin = Visitor::join(&up, secret(&invite(&operator, ADMIN, "admin")));
+    assert!(!operator.get("/").body.contains("/account/setup"));
+
+    let rejected = invite(&admin, "no address", "owner").expect(422);
+    rejected
+        .shows("email-wrong")
+        .shows("role-wrong")
+        .shows("value=\"no address\"");
+    invite(&admin, ADMIN, "viewer")
+        .expect(422)
+        .shows("is already a member");
+    let invited = invite(&admin, MEMBER, "viewer").expect(200);
+    assert!(
+        !admin
+            .get(&at("members"))
+            .shows(MEMBER)
+            .body
+            .contains(secret(&invited))
+    );
+    let member = Visitor::join(&up, secret(&invited));
+
+    let plan = member.get(&at("plan")).shows("0 of 100").shows("2 of 200");
+    let plan = plan.shows("href=\"/account\"");
+    for page in ["members", "tokens", "audit"] {
+        assert!(!plan.body.contains(&at(page)), "{page}");
+        member.get(&at(page)).expect(403);
+    }
+    let promotion = [("email", MEMBER), ("role", "admin")];
+    for form in [
+        "members",
+        "members/role",
+        "members/remove",
+        "tokens",
+        "tokens/any/revoke",
+    ] {
+        member.post(&at(form), &promotion).expect(403);
+    }
+    redirects(admin.post(&at("members/role"), &promotion), &at("members"));
+    member.get(&at("members")).expect(200);
+    redirects(
+        member.post(&at("members/remove"), &[("email", MEMBER)]),
+        "/",
+    );
+    redirects(member.get("/"), "/account");
+    member.get(&at("plan")).expect(403);
+
+    let invalid = [("label", "a\u{7}"), ("role", "viewer"), ("ttl", "soon")];
+    let rejected = admin.post(&at("tokens"), &invalid).expect(422);
+    rejected
+        .shows("label-wrong")
+        .shows("ttl-wrong")
+        .shows("No API tokens yet");
+    let created = admin.post(
+        &at("tokens"),
+        &[("label", "ci"), ("role", "viewer"), ("ttl", " 90d ")],
+    );
+    let holder = Visitor::with_token(&up, secret(&created));
+    holder.get(&at("plan")).expect(200);
+    let listed = admin.get(&at("tokens")).shows("expiry <time");
+    assert!(!listed.body.contains(secret(&created)));
+    let revoke = at(&format!(
+        "tokens/{}/revoke",
+        between(&listed, "id=\"token-", "\"")
+    ));
+    redirects(admin.post(&revoke, &[]), &at("tokens"));
+    admin.get(&at("tokens")).shows(">revoked<");
+    holder.get(&at("plan")).expect(303);
+
+    for number in 0..100 {
+        let name = format!("job-{number}");
+        let fields = [("name", name.as_str()), ("every", "1h")];
+        admin
+            .post("/projects/acme/heartbeats/new", &fields)
+            .expect(303);
+    }
+    let newest = admin.get(&at("audit")).shows("job-99").shows(ADMIN);
+    assert!(!newest.body.contains(MEMBER));
+    let cursor = between(&newest, "/settings/audit?after=", "\"");
+    let older = admin
+        .get(&at(&format!("audit?after={cursor}")))
+        .shows(MEMBER);
+    assert!(!older.body.contains("job-0"));
+    admin.get(&at("audit?after=nonsense")).expect(422);
+}

@@ -1,0 +1,228 @@
+//! A new user of a shared installation follows the tutorials in the browser, from sign-up to an
+//! invitation.
+
+use std::net::Ipv4Addr;
+
+use vigilmon_tests::background::get;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::PASSWORD;
+use vigilmon_tests::{namespaces, wait};
+
+use crate::dashboard::SOON;
+use crate::forms::heading_is;
+use crate::heartbeats::{add, fill, status_is};
+
+/// An untrusted project can check only public addresses. This one is on the loopback interface of the
+/// test's network namespace.
+const TARGET: Ipv4Addr = Ipv4Addr::new(11, 0, 0, 1);
+const OWNER: &str = "owner@example.com";
+const COLLEAGUE: &str = "colleague@example.com";
+
+struct Scene {
+    up: Up,
+    mail: MailServer,
+    site: Target,
+}
+
+impl Scene {
+    /// The URL of a page of the owner's project.
+    fn url(&self, path: &str) -> String {
+        self.up.url(&format!("/projects/shop{path}"))
+    }
+
+    fn sign_up(&self, email: &str, project: &str) -> Browser {
+        let browser = Browser::start();
+        browser.open(&self.up.url("/"));
+        browser.press("a[href$='/account/sign-up']");
+        path_is(&browser, "/account/sign-up");
+        fill(&browser, &[("email", email)]);
+        browser.press("button.main");
+        browser.open(&self.mail.link_to(email, 0));
+        fill(&browser, &[("password", PASSWORD), ("project", project)]);
+        browser.press("button.main");
+        path_is(&browser, &format!("/projects/{project}/"));
+        shows(&browser, ".empty", "No monitors yet");
+        assert!(!browser.text("main").contains("vigilmon "), "needs no CLI");
+        browser
+    }
+
+    fn submit_monitor(&self, browser: &Browser, name: &str) {
+        browser.open(&self.url("/new/monitor/http"));
+        fill(browser, &[("name", name), ("http-url", &self.site.url())]);
+        browser.press("#form button.main");
+    }
+
+    /// Waits for an email to the owner, and returns its text.
+    fn alert(&self, status: &str, name: &str) -> String {
+        wait::until(&format!("{status} for {name} arrives"), SOON, || {
+            let mut all = self.mail.messages().into_iter();
+            let mail =
+                all.find(|it| it.subject.starts_with(status) && it.subject.contains(name))?;
+            assert_eq!(mail.to, [OWNER]);
+            mail.text
+        })
+    }
+}
+
+#[test]
+fn a_new_user_signs_up_is_alerted_reaches_the_limit_and_invites_a_colleague() {
+    if !namespaces::enter_network_with(TARGET) {
+        return;
+    }
+    let mail = MailServer::start();
+    let up = Up::start(&Options::new().smtp(&mail).args(&["--sign-up"]));
+    let site = Target::start_at(TARGET);
+    let scene = Scene { up, mail, site };
+
+    let owner = scene.sign_up(OWNER, "shop");
+    a_monitor_and_a_channel_are_added(&scene, &owner);
+    a_heartbeat_fails_and_recovers(&scene, &owner);
+    let incident = an_outage_is_reported_and_acknowledged(&scene, &owner);
+    a_status_page_is_published(&scene, &owner);
+    let colleague = scene.sign_up(COLLEAGUE, "blog");
+    for url in [scene.url("/"), scene.url("/monitors/app"), incident.clone()] {
+        colleague.open(&url);
+        assert_eq!(colleague.text("h1"), "Permission denied");
+    }
+    the_colleague_is_invited_and_joins(&scene, &owner, &colleague);
+    colleague.open(&incident);
+    shows(&colleague, "h1", "app-report");
+    a_token_stays_visible_during_live_updates(&scene, &owner);
+    assert_eq!(owner.errors(), [""; 0]);
+    the_sixth_monitor_is_rejected(&scene, &owner);
+}
+
+fn a_monitor_and_a_channel_are_added(scene: &Scene, browser: &Browser) {
+    browser.press(".empty .button");
+    heading_is(browser, "New monitor");
+    let default_interval = browser.eval("document.getElementById('every').placeholder");
+    assert_eq!(default_interval, "1m");
+    fill(browser, &[("name", "app"), ("http-url", &scene.site.url())]);
+    browser.press("button[name=do]");
+    wait::until_true("every shared region responds", SOON, || {
+        browser.eval("document.querySelectorAll('#tried li.up').length") == 3
+    });
+    browser.press("#form button.main");
+    heading_is(browser, "app");
+    wait::until_true("the monitor is up", SOON, || status_is(browser, "up"));
+
+    browser.open(&scene.url("/new/channel/email"));
+    fill(browser, &[("name", "me"), ("email-to", OWNER)]);
+    browser.press("#form button.main");
+    heading_is(browser, "me");
+    browser.press("form[action$='/test'] button");
+    shows(browser, ".deliveries", "sent");
+}
+
+fn a_heartbeat_fails_and_recovers(scene: &Scene, browser: &Browser) {
+    browser.open(&scene.url("/heartbeats/new"));
+    add(browser, "sync_inventory", "5m");
+    heading_is(browser, "sync_inventory");
+    let ping_url = browser.text("#ping-url");
+    assert!(ping_url.starts_with(&scene.up.url("/ping/")), "{ping_url}");
+    for (suffix, subject, status) in [("/fail", "FAILED", "down"), ("", "UP", "up")] {
+        assert_eq!(get(&format!("{ping_url}{suffix}")).unwrap().status, 200);
+        scene.alert(subject, "sync_inventory");
+        wait::until_true("the open page updates", SOON, || status_is(browser, status));
+    }
+}
+
+/// Returns the link to the incident.
+fn an_outage_is_reported_and_acknowledged(scene: &Scene, browser: &Browser) -> String {
+    // A new monitor is checked immediately, so the test does not wait for the minimum interval.
+    scene.site.behave(Behaviour::status(503));
+    scene.submit_monitor(browser, "app-report");
+    let alert = scene.alert("DOWN", "app-report");
+    let link = |prefix: String| {
+        let mut words = alert.split_whitespace();
+        let link = words.find(|word| word.starts_with(&prefix));
+        link.unwrap_or_else(|| panic!("no link to {prefix}: {alert}"))
+    };
+    let incident = link(scene.url("/incidents/"));
+    browser.open(link(scene.up.url("/ack/")));
+    browser.press("button");
+    heading_is(browser, "Acknowledged: app-report");
+    browser.press(".ways a");
+    shows(browser, ".ledger", "link in me");
+    assert_eq!(browser.eval("location.href"), incident);
+    incident.to_owned()
+}
+
+fn a_status_page_is_published(scene: &Scene, browser: &Browser) {
+    browser.open(&scene.url("/new/status-page"));
+    fill(browser, &[("title", "Shop status"), ("name", "shop")]);
+    browser.press("#form button.main");
+    heading_is(browser, "Shop status");
+    let url = browser.text("#page-url");
+    assert_eq!(url, scene.up.url("/status/shop"));
+    let page = get(&url).unwrap().body;
+    assert!(page.contains("sync_inventory"), "{page}");
+}
+
+fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague: &Browser) {
+    owner.press("nav a[href*='/settings/']");
+    heading_is(owner, "Members");
+    fill(owner, &[("email", COLLEAGUE), ("role", "editor")]);
+    owner.press("#invite button");
+    shows(owner, ".records", "invited");
+    assert!(!owner.text("main").contains("/account/join/"));
+    assert_eq!(owner.accessibility_findings(), [""; 0]);
+    colleague.open(&scene.url("/"));
+    assert_eq!(colleague.text("h1"), "Permission denied");
+
+    colleague.open(&scene.mail.link_to(COLLEAGUE, 1));
+    colleague.press("button.main");
+    path_is(colleague, "/projects/shop/");
+    shows(colleague, ".monitors", "app-report");
+    colleague.press(".switcher summary");
+    assert_eq!(colleague.accessibility_findings(), [""; 0]);
+    colleague.press(".switcher a[href$='/projects/blog/']");
+    shows(colleague, ".empty", "No monitors yet");
+}
+
+fn a_token_stays_visible_during_live_updates(scene: &Scene, browser: &Browser) {
+    browser.open(&scene.url("/settings/tokens"));
+    browser.press("#create button");
+    shows(browser, "#made-secret", "vtk_");
+    assert_eq!(browser.accessibility_findings(), [""; 0]);
+    let cli = scene.up.cli();
+    cli.ok(&[
+        "--project",
+        "shop",
+        "token",
+        "add",
+        "--role",
+        "viewer",
+        "--label",
+        "second",
+    ]);
+    cli.ok(&["--project", "shop", "monitor", "pause", "app"]);
+    shows(browser, ".records", "second");
+    assert!(browser.text("#made-secret").starts_with("vtk_"));
+}
+
+fn the_sixth_monitor_is_rejected(scene: &Scene, browser: &Browser) {
+    for name in ["fourth", "fifth"] {
+        scene.submit_monitor(browser, name);
+        heading_is(browser, name);
+    }
+    scene.submit_monitor(browser, "sixth");
+    shows(browser, ".problem", "limit of 5 monitors");
+    browser.open(&scene.url("/settings/plan"));
+    shows(browser, ".usage li", "5 of 5");
+    assert_eq!(browser.accessibility_findings(), [""; 0]);
+}
+
+#[track_caller]
+fn path_is(browser: &Browser, path: &str) {
+    wait::until_true(path, SOON, || browser.eval("location.pathname") == path);
+}
+
+#[track_caller]
+fn shows(browser: &Browser, selector: &str, text: &str) {
+    let what = format!("`{selector}` shows `{text}`");
+    wait::until_true(&what, SOON, || browser.text(selector).contains(text));
+}
