@@ -17,6 +17,7 @@ use vigilmon_common::time::Time;
 use super::testkit::{Scene, by, secs};
 use super::{Arrival, SESSION_QUEUE, ToAgent};
 
+mod accounts;
 mod open_incidents;
 mod uptime;
 
