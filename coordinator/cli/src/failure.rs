@@ -55,6 +55,17 @@ impl Failure {
         Self::new(exit::FAILED, format!("{}: {message}", flag(field)), remedy)
     }
 
+    /// Reports the problems of a field under its own name, because it is an argument and not a flag.
+    pub(crate) fn with_argument(mut self, field: &str) -> Self {
+        let prefix = format!("{}:", flag(field));
+        for message in &mut self.messages {
+            if let Some(problem) = message.strip_prefix(&prefix) {
+                *message = format!("{field}:{problem}");
+            }
+        }
+        self
+    }
+
     /// The coordinator at `endpoint` does not answer.
     pub(crate) fn unreachable(endpoint: &str, why: &str, start_hint: &str) -> Self {
         let hint = if why.contains("certificate") {

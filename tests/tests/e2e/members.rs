@@ -1,11 +1,7 @@
-//! Members, invitations and accounts: their commands, their effect on sessions, and their persistence.
-
-use std::fs;
+//! Members, invitations and accounts: their commands and their effect on sessions.
 
 use serde_json::{Value, json};
 use vigilmon_tests::cli::Cli;
-use vigilmon_tests::cluster::Cluster;
-use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::rest::Rest;
@@ -13,8 +9,9 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 use vigilmon_tests::wait;
 
-use crate::backups::restore;
 use crate::scene::SOON;
+
+mod persistence;
 
 const DEV: &str = "dev@example.com";
 
@@ -69,17 +66,6 @@ fn can_join(up: &Up, link: &str) -> bool {
     page.status == 303
 }
 
-/// Requests a page from a coordinator with the cookie of a visitor of another one.
-fn status_at(up: &Up, visitor: &Visitor, path: &str) -> u16 {
-    let cookie = visitor.cookie_header();
-    let response = vigilmon_tests::background::ask(
-        reqwest::Method::GET,
-        &up.url(path),
-        &[("cookie", &cookie)],
-    );
-    response.unwrap().status
-}
-
 #[test]
 fn a_role_applies_from_joining_and_changes_with_the_next_request() {
     let up = Up::start(&options());
@@ -112,6 +98,8 @@ fn a_role_applies_from_joining_and_changes_with_the_next_request() {
     let cancelled = link(&cli, "member invite ops@example.com --role admin");
     run(&cli, "member remove ops@example.com");
     assert!(!can_join(&up, &cancelled));
+    let error = fails(&cli, "member invite ops --role admin", 1);
+    assert!(error.starts_with("error: email: is not a valid"), "{error}");
     fails(&cli, "member remove ops@example.com", 3);
     fails(&cli, "member set ops@example.com --role admin", 3);
     fails(&cli, "user reset ops@example.com", 3);
@@ -243,74 +231,6 @@ fn an_untrusted_project_invites_only_by_email_and_within_its_quota() {
         over.err
     );
     assert!(!acme.ok(&["member", "list"]).contains("third"));
-}
-
-#[test]
-fn accounts_sessions_and_links_survive_a_crash_a_restore_and_a_copy() {
-    let embedded = options().embedded();
-    let mut up = Up::start(&embedded);
-    let cli = up.cli();
-    let dev = Visitor::join(
-        &up,
-        &link(&cli, "member invite dev@example.com --role editor"),
-    );
-    let pending = link(&cli, "member invite ops@example.com --role viewer");
-    let lists = |cli: &Cli| ["member list", "user list"].map(|line| run(cli, line));
-    let before = lists(&cli);
-    let assert_intact = |up: &Up| {
-        assert_eq!(lists(&up.cli()), before);
-        assert_eq!(status_at(up, &dev, "/heartbeats"), 200);
-        Visitor::new(up).get(&pending).expect(200);
-    };
-    up.process().kill();
-    up.start_again(&embedded);
-    assert_intact(&up);
-
-    let file = up.folder().join("backup");
-    cli.ok(&["backup", file.to_str().unwrap()]);
-    let backup = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
-    let cookie = dev.cookie_header();
-    for secret in [
-        pending.rsplit('/').next(),
-        cookie.rsplit('=').next(),
-        Some(PASSWORD),
-    ] {
-        assert!(!backup.contains(secret.unwrap()));
-    }
-    let [restored, copied] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (code, output) = restore(&file, &restored.path().join("data"), Some(&up.data()));
-    assert_eq!(code, 0, "{output}");
-    assert_intact(&Up::start_in(restored, &embedded));
-
-    up.stop();
-    let database = Database::create();
-    let [source, target] = [up.data(), copied.path().join("data")];
-    let [source, target] = [&source, &target].map(|path| path.to_str().unwrap());
-    let url = database.url();
-    for (from, to) in [(source, url.as_str()), (url.as_str(), target)] {
-        let arguments = ["copy", "--from", from, "--to", to, "--keys", source];
-        Reader::new().must("vigilmon-coordinator", &arguments);
-    }
-    let up = Up::start_in(copied, &embedded);
-    assert_intact(&up);
-    Visitor::sign_in(&up, DEV, PASSWORD);
-}
-
-#[test]
-fn a_session_and_an_invitation_survive_a_failover() {
-    let database = Database::create();
-    let mut cluster = Cluster::start(&database.url(), 2);
-    assert_eq!(cluster.leader_among(&[0, 1]), 0);
-    let cli = cluster.nodes[1].cli();
-    let invite = |email: &str| link(&cli, &format!("member invite {email} --role editor"));
-    let (used, pending) = (invite(DEV), invite("ops@example.com"));
-    let dev = Visitor::join(&cluster.nodes[1], &used);
-
-    cluster.nodes[0].stop();
-    cluster.leader_among(&[1]);
-    dev.get("/heartbeats").expect(200);
-    assert!(!can_join(&cluster.nodes[1], &used));
-    assert!(can_join(&cluster.nodes[1], &pending));
 }
 
 #[test]

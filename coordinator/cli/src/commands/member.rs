@@ -60,6 +60,11 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
+    let result = execute(command, client, format).await;
+    result.map_err(|failure| failure.with_argument("email"))
+}
+
+async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Result<u8, Failure> {
     match command {
         MemberCommand::Invite(args) => invite(args, client, format).await,
         MemberCommand::List => list(client, format).await,

@@ -31,6 +31,11 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
+    let result = execute(command, client, format).await;
+    result.map_err(|failure| failure.with_argument("email"))
+}
+
+async fn execute(command: &UserCommand, client: &Client, format: Format) -> Result<u8, Failure> {
     match command {
         UserCommand::List => list(client, format).await,
         UserCommand::Reset(Address { email }) => {

@@ -47,7 +47,9 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
 
     // A pending invitation may never be accepted.
     invite(&acme, "second").await.unwrap();
-    assert!(is_last_admin(set_role(MemberRole::Viewer, false).await.unwrap_err()));
+    assert!(is_last_admin(
+        set_role(MemberRole::Viewer, false).await.unwrap_err()
+    ));
     let removed = acme.remove_member(by(), owner.clone(), false).await;
     assert!(is_last_admin(removed.unwrap_err()));
 
@@ -58,7 +60,9 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
     set_role(MemberRole::Viewer, false).await.unwrap();
 
     let link = invite(&scene.engine, "owner").await.unwrap();
-    let joined = scene.engine.accept_invitation(&link, Joiner::Account(owner.clone()));
+    let joined = scene
+        .engine
+        .accept_invitation(&link, Joiner::Account(owner.clone()));
     joined.await.unwrap();
     let removed = scene.engine.remove_account(by(), owner).await;
     assert!(is_last_admin(removed.unwrap_err()));
@@ -110,7 +114,15 @@ async fn a_session_is_refreshed_in_the_store_and_pruned_when_it_expires() {
     let scene = scene.killed(IDLE_FOR).await;
     assert!(scene.engine.account_session(&session).is_none());
     assert_eq!(accounts.prune(scene.now(), 10).len(), 2);
-    let is_pruned = || scene.engine.context.accounts.read().prune(scene.now(), 1).is_empty();
+    let is_pruned = || {
+        scene
+            .engine
+            .context
+            .accounts
+            .read()
+            .prune(scene.now(), 1)
+            .is_empty()
+    };
     scene.until("expired records are pruned", is_pruned).await;
     scene.stop().await;
 }
