@@ -106,14 +106,15 @@ fn pages_redirects_and_links_stay_in_the_project_of_the_path() {
         .shows("<a href=\"/projects/other/\">");
     assert!(!menu.body.contains("all-projects"));
     for number in 0..10 {
-        cli.ok(&["project", "add", &format!("team-{number}")]);
+        cli.ok(&["project", "add", &format!("crew-{number}")]);
     }
     let menu = operator.get("/").shows("All 13 projects");
-    assert!(!menu.body.contains("team-9"));
-    let found = operator.get("/settings/all-projects?q=+TEAM-9");
+    assert!(!menu.body.contains("/projects/other/"));
+    assert!(between(&menu, "class=\"menu\"", "</a>").ends_with(">default"));
+    let found = operator.get("/settings/all-projects?q=+CREW-9");
     let found = between(&found, "<main", "</main>");
     assert!(
-        found.contains("/projects/team-9/") && !found.contains("team-8"),
+        found.contains("/projects/crew-9/") && !found.contains("crew-8"),
         "{found}"
     );
 }

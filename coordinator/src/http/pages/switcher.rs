@@ -17,7 +17,7 @@ const MENU_MAX: usize = 12;
 /// Projects on the list page. The others are found by searching.
 const LIST_MAX: usize = 1000;
 
-/// The first of the projects that a user can open, by name.
+/// The first of the projects that a user can open: `default`, then the others by name.
 #[derive(Default)]
 pub(super) struct ProjectList {
     pub(super) shown: Vec<Arc<Project>>,
@@ -35,6 +35,7 @@ impl ProjectList {
             .filter(|project| project.name.as_str().contains(text))
             .collect();
         let total = shown.len();
+        shown.sort_by_key(|project| !project.id.is_default());
         shown.truncate(limit);
         Self { shown, total }
     }
