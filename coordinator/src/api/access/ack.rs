@@ -51,6 +51,12 @@ impl AckAccess {
         Ok(AckLink { incident, actor })
     }
 
+    /// The prefix of the dashboard pages of an incident's project.
+    pub(crate) fn dashboard_path(&self, incident: &Incident) -> String {
+        let engine = self.engine.in_project_of(incident.project());
+        engine.project().dashboard_path()
+    }
+
     pub(crate) async fn acknowledge(&self, link: AckLink) -> Result<Incident, CommandError> {
         let (by, id) = (link.actor, link.incident.id);
         let engine = self.engine.in_project_of(link.incident.project());

@@ -17,6 +17,7 @@ use crate::api::access::ack::InvalidLink;
 #[template(path = "pages/ack.html")]
 struct AckPage<'a> {
     base: &'a BasePath,
+    project_path: String,
     incident: &'a Incident,
     what: &'a str,
     started: When,
@@ -76,6 +77,7 @@ fn is_taken(incident: &Incident) -> bool {
 fn shown(pages: &Pages, incident: &Incident) -> Response {
     let page = AckPage {
         base: &pages.base,
+        project_path: pages.ack_links.dashboard_path(incident),
         incident,
         what: match &incident.subject {
             Subject::Monitor(facts) => &facts.name,
