@@ -1,9 +1,13 @@
 //! The dashboard under `/projects/NAME`, the project switcher and the settings pages.
 
-use vigilmon_tests::background::ask;
+use std::time::Duration;
+
+use vigilmon_tests::background::{ask, wait_for};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
 
+/// Only ends a test that hangs.
+const STREAM_TIMEOUT: Duration = Duration::from_secs(120);
 const ADMIN: &str = "admin@example.com";
 const MEMBER: &str = "member@example.com";
 
@@ -168,6 +172,12 @@ fn admins_manage_members_and_tokens_and_read_the_audit_log() {
     }
     redirects(admin.post(&at("members/role"), &promotion), &at("members"));
     member.get(&at("members")).expect(200);
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let live = client
+        .get(up.url("/projects/acme/live"))
+        .timeout(STREAM_TIMEOUT);
+    let live = live.header("cookie", member.cookie_header());
+    let live = wait_for(async { live.send().await }).unwrap();
     redirects(
         member.post(&at("members/remove"), &[("email", MEMBER)]),
         "/",
@@ -204,6 +214,11 @@ fn admins_manage_members_and_tokens_and_read_the_audit_log() {
             .post("/projects/acme/heartbeats/new", &fields)
             .expect(303);
     }
+    let events = wait_for(live.text()).unwrap();
+    assert!(
+        events.contains("event: ended"),
+        "a former member's stream ends: {events}"
+    );
     let newest = admin.get(&at("audit")).shows("job-99").shows(ADMIN);
     assert!(!newest.body.contains(MEMBER));
     let cursor = between(&newest, "/settings/audit?after=", "\"");
