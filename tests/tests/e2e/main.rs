@@ -74,6 +74,7 @@ mod storms;
 mod templates;
 mod tokens;
 mod unattended;
+mod untrusted;
 mod uptime;
 mod visit;
 mod warnings;

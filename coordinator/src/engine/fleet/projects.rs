@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vigilmon_common::duration;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
+use vigilmon_common::time::Time;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
@@ -73,7 +74,23 @@ impl ProjectFleet<'_> {
         audit::assign(&mut changes, project.id);
         changes.push(entry);
         self.fleet.commit(changes).await?;
+        let trust_changed = project.trusted != former.trusted;
         self.project.set_settings(project);
+        if trust_changed {
+            self.reassign_monitors(now).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends the agents new assignments for the project's monitors, whose address policy has changed.
+    async fn reassign_monitors(&mut self, now: Time) -> Result<(), Failure> {
+        let monitors: Vec<_> = self.directory.read().monitors().cloned().collect();
+        let monitors = monitors.iter().map(Arc::as_ref);
+        let reassigned = self.assignments.reassign(monitors, &[], now);
+        if !reassigned.changes.is_empty() {
+            self.commit(reassigned.changes.clone()).await?;
+        }
+        self.announce(reassigned).await;
         Ok(())
     }
 }
