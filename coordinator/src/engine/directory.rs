@@ -105,6 +105,8 @@ pub struct Directory {
     /// The directory of `default`, which has the agents of the shared regions. It is locked after this
     /// one, so never read another project's directory while holding the lock of `default`.
     shared_agents: Option<SharedDirectory>,
+    /// Whether the project's checks in shared regions require the `public_only` capability.
+    untrusted: bool,
     agents: BTreeMap<AgentId, AgentView>,
     agent_tokens: HashMap<[u8; 32], AgentTokenRecord>,
     api_tokens: HashMap<[u8; 32], ApiTokenRecord>,
@@ -345,6 +347,14 @@ impl Directory {
 
     pub(crate) fn set_shared_regions(&mut self, shared: Arc<BTreeMap<Region, RegionRecord>>) {
         self.shared_regions = shared;
+    }
+
+    pub(crate) const fn set_trusted(&mut self, trusted: bool) {
+        self.untrusted = !trusted;
+    }
+
+    fn is_public_only(&self, region: &Region) -> bool {
+        self.untrusted && self.is_shared(region)
     }
 
     pub(crate) fn set_shared_agents(&mut self, default: SharedDirectory) {
@@ -593,7 +603,10 @@ impl Directory {
         let evidence = last.and_then(|last| last.evidence.as_mut());
         let regions = evidence.into_iter().flat_map(|it| &mut it.regions);
         for region in regions.filter(|region| region.standing == Standing::Abstaining) {
-            let why = |owner: &Self| owner.why_unchecked(monitor, &region.region, &region.agents);
+            let public_only = self.is_public_only(&region.region);
+            let why = |owner: &Self| {
+                owner.why_unchecked(monitor, &region.region, &region.agents, public_only)
+            };
             if let Some(why) = self.in_region(&region.region, why) {
                 region.because = why;
             }
@@ -606,9 +619,12 @@ impl Directory {
         monitor: &Monitor,
         region: &Region,
         agents: &[AgentEvidence],
+        public_only: bool,
     ) -> Option<String> {
         if agents.is_empty() {
-            let why = self.agent_for(region, &monitor.spec.kind).err();
+            let why = self
+                .capable_agent(region, &monitor.spec.kind, public_only)
+                .err();
             return why.map(|why| why.text);
         }
         let connected = agents.iter().filter_map(|one| self.agents.get(&one.agent));
@@ -625,12 +641,16 @@ impl Directory {
         }
         for (monitor, view) in views {
             let kind = self.monitors.get(monitor).map(|monitor| &monitor.spec.kind);
-            let Some(kind) = kind.filter(|kind| kind.lacks::<&str>(&[]).is_some()) else {
+            let Some(kind) =
+                kind.filter(|kind| self.untrusted || kind.lacks::<&str>(&[]).is_some())
+            else {
                 continue;
             };
             let silent = view.regions.iter_mut();
             for region in silent.filter(|region| region.standing == Standing::Abstaining) {
-                let why = |owner: &Self| owner.agent_for(&region.region, kind).err();
+                let public_only = self.is_public_only(&region.region);
+                let why =
+                    |owner: &Self| owner.capable_agent(&region.region, kind, public_only).err();
                 let why = self.in_region(&region.region, why);
                 if let Some(why) = why.filter(|why| why.code == ReasonCode::AgentCapability) {
                     region.because.clone_from(&why.text);

@@ -46,6 +46,7 @@ impl ProjectState {
     }
 
     pub(crate) fn set_settings(&self, settings: Project) {
+        self.directory.write().set_trusted(settings.trusted);
         self.settings.store(Arc::new(settings));
         self.notify_pages();
     }
@@ -276,10 +277,11 @@ impl Projects {
 
 fn new_state(
     settings: Project,
-    directory: Directory,
+    mut directory: Directory,
     public_url: &str,
     epoch: Epoch,
 ) -> Arc<ProjectState> {
+    directory.set_trusted(settings.trusted);
     let url = match settings.dashboard_path() {
         path if path.is_empty() => public_url.to_owned(),
         path => format!("{}{path}", public_url.trim_end_matches('/')),

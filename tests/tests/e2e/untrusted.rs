@@ -25,7 +25,9 @@ impl Tenant {
     fn start(options: &Options) -> Self {
         let up = Up::start(options);
         up.cli().ok(&["project", "add", "acme"]);
-        let created = up.cli().json(&words("--project acme token add --role admin"));
+        let created = up
+            .cli()
+            .json(&words("--project acme token add --role admin"));
         let token = created["token"].as_str().unwrap().to_owned();
         let cli = up.cli().env("VIGILMON_TOKEN", &token);
         Self { up, cli, token }
@@ -118,7 +120,9 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
 
     acme.set("--trusted");
     for (name, url) in [("literal", &url), ("named", &by_name)] {
-        acme.ok(&format!("monitor add {name} --http {url} --regions shared --every 1s"));
+        acme.ok(&format!(
+            "monitor add {name} --http {url} --regions shared --every 1s"
+        ));
     }
     target.wait_for_hits(&["shared"], 2, SOON);
 
@@ -150,7 +154,8 @@ fn channels_reach_only_public_addresses_and_members() {
     let url = receiver.url("hook");
     let by_name = url.replace("127.0.0.1", "localhost");
     let template = acme.write("body.j2", "{}");
-    let hook = |name: &str, url: &str| format!("channel add {name} --webhook {url} --secret {SECRET}");
+    let hook =
+        |name: &str, url: &str| format!("channel add {name} --webhook {url} --secret {SECRET}");
     let templated = format!("{} --template @{template}", hook("templated", &url));
     let email = "channel add team --email Ann@example.com,bob@example.com";
 
@@ -159,8 +164,13 @@ fn channels_reach_only_public_addresses_and_members() {
     acme.fails(&templated, 2, "cannot use templates");
     acme.ok("member invite ann@example.com --role viewer");
     acme.fails(email, 2, "`Ann@example.com` is not a member");
-    let channels = format!("[{{name: a, webhook: {{url: '{url}'}}}}, {{name: b, email: {{to: [bob@example.com]}}}}]");
-    let apply = format!("apply -f {}", acme.write("acme.yaml", &format!("channels: {channels}")));
+    let channels = format!(
+        "[{{name: a, webhook: {{url: '{url}'}}}}, {{name: b, email: {{to: [bob@example.com]}}}}]"
+    );
+    let apply = format!(
+        "apply -f {}",
+        acme.write("acme.yaml", &format!("channels: {channels}"))
+    );
     acme.fails(&apply, 2, PUBLIC_ONLY);
     acme.fails(&apply, 2, "`bob@example.com` is not a member");
     let _ann = Visitor::join(&acme.up, &mail.link_to("ann@example.com", 0));
@@ -168,7 +178,12 @@ fn channels_reach_only_public_addresses_and_members() {
 
     // These deliveries leave pooled connections, which the untrusted project must not reuse.
     acme.set("--trusted");
-    for line in [&hook("literal", &url), &hook("named", &by_name), &templated, email] {
+    for line in [
+        &hook("literal", &url),
+        &hook("named", &by_name),
+        &templated,
+        email,
+    ] {
         acme.ok(line);
     }
     acme.ok("channel test literal");
@@ -176,7 +191,11 @@ fn channels_reach_only_public_addresses_and_members() {
 
     acme.set("--untrusted");
     acme.fails("channel test literal", 1, PUBLIC_ONLY);
-    acme.fails("channel test named", 1, "localhost does not resolve to a public address");
+    acme.fails(
+        "channel test named",
+        1,
+        "localhost does not resolve to a public address",
+    );
     acme.fails("channel test templated", 1, "cannot use templates");
     assert_eq!(receiver.attempts("hook").len(), 2);
     acme.ok("channel test team");
@@ -201,7 +220,10 @@ fn only_an_operator_sets_the_custom_domain_of_a_status_page() {
     acme.ok("status-page edit acme --title Renamed");
     let apply = |host: &str| {
         let page = format!("{{name: acme, title: Applied, monitors: [job], host: {host}}}");
-        format!("apply -f {}", acme.write("acme.yaml", &format!("status_pages: [{page}]")))
+        format!(
+            "apply -f {}",
+            acme.write("acme.yaml", &format!("status_pages: [{page}]"))
+        )
     };
     acme.ok(&apply("Status.Example.com"));
     acme.fails(&apply("other.example.com"), 5, DENIED);
@@ -220,12 +242,21 @@ fn on_demand_requests_and_open_streams_are_limited_per_project() {
     // The region has no agent, so the checks return immediately.
     acme.ok("agent token add --region own");
     let target = Target::start();
-    acme.ok(&format!("monitor add site --http {} --regions own", target.url()));
+    acme.ok(&format!(
+        "monitor add site --http {} --regions own",
+        target.url()
+    ));
     let receiver = Receiver::start();
     acme.set("--trusted");
-    acme.ok(&format!("channel add hook --webhook {} --secret {SECRET}", receiver.url("hook")));
+    acme.ok(&format!(
+        "channel add hook --webhook {} --secret {SECRET}",
+        receiver.url("hook")
+    ));
     let sent: Value = rest.post("/channels/hook/test", &json!({})).data(200);
-    let resend = format!("/channels/hook/deliveries/{}/resend", sent["key"].as_str().unwrap());
+    let resend = format!(
+        "/channels/hook/deliveries/{}/resend",
+        sent["key"].as_str().unwrap()
+    );
     acme.set("--untrusted");
 
     for _ in 0..30 {

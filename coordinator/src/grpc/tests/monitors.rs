@@ -448,3 +448,40 @@ async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
     );
     scene.stop().await;
 }
+
+#[tokio::test]
+async fn a_monitor_of_an_untrusted_project_goes_only_to_agents_that_restrict_it() {
+    use vigilmon_common::id::ProjectId;
+    use vigilmon_common::project::{Project, ProjectName};
+
+    let scene = Scene::start().await;
+    let old = scene.agent_that_can("eu-west", &["http"]).await;
+    let new = scene.agent("us-east").await;
+    let project = Project {
+        id: ProjectId::from_bytes([7; 16]),
+        name: ProjectName::parse("acme").unwrap(),
+        trusted: false,
+        ..Project::default_project()
+    };
+    let by = crate::engine::Actor::coordinator();
+    scene.engine.create_project(by, project).await.unwrap();
+    let request = v1::CreateMonitorRequest {
+        project: "acme".to_owned(),
+        monitor: Some(v1::Monitor {
+            name: "site".to_owned(),
+            spec: Some(api("https://example.com")),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let created = monitors.create_monitor(request).await.unwrap().into_inner();
+    let because = &created.state.unwrap().regions[0].because;
+    assert!(because.contains("too old"), "{because}");
+    let assigned = |agent: &FakeAgent| {
+        let directory = scene.engine.directory().read();
+        directory.agents()[&agent.id].monitors
+    };
+    assert_eq!((assigned(&old), assigned(&new)), (0, 1));
+    scene.stop().await;
+}
