@@ -104,17 +104,17 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
         format!("--tcp {address}"),
         format!("--dns example.com --server {address}"),
     ] {
-        acme.fails(&format!("monitor add bad {flags}"), 2, PUBLIC_ONLY);
+        acme.fails(&format!("monitor add bad {flags}"), 1, PUBLIC_ONLY);
     }
-    acme.fails("monitor add bad --dns localhost", 2, "--server");
-    acme.fails(&format!("monitor check {url}"), 2, PUBLIC_ONLY);
+    acme.fails("monitor add bad --dns localhost", 1, "--server");
+    acme.fails(&format!("monitor check {url}"), 1, PUBLIC_ONLY);
     let file = |regions: &str| {
         let monitor = format!("{{name: inside, http: {{url: '{url}'}}, regions: [{regions}]}}");
         acme.write("acme.yaml", &format!("monitors: [{monitor}]"))
     };
-    acme.fails(&format!("apply -f {}", file("shared")), 2, PUBLIC_ONLY);
+    acme.fails(&format!("apply -f {}", file("shared")), 1, PUBLIC_ONLY);
     acme.ok(&format!("apply -f {}", file("own")));
-    acme.fails("monitor edit inside --regions shared", 2, PUBLIC_ONLY);
+    acme.fails("monitor edit inside --regions shared", 1, PUBLIC_ONLY);
     target.wait_for_hits(&["own"], 1, SOON);
     assert_eq!(target.hits_from("shared"), 0);
 
@@ -159,11 +159,11 @@ fn channels_reach_only_public_addresses_and_members() {
     let templated = format!("{} --template @{template}", hook("templated", &url));
     let email = "channel add team --email Ann@example.com,bob@example.com";
 
-    acme.fails(&hook("bad", &by_name), 2, PUBLIC_ONLY);
-    acme.fails(&format!("channel add bad --ntfy {url}"), 2, PUBLIC_ONLY);
-    acme.fails(&templated, 2, "cannot use templates");
+    acme.fails(&hook("bad", &by_name), 1, PUBLIC_ONLY);
+    acme.fails(&format!("channel add bad --ntfy {url}"), 1, PUBLIC_ONLY);
+    acme.fails(&templated, 1, "cannot use templates");
     acme.ok("member invite ann@example.com --role viewer");
-    acme.fails(email, 2, "`Ann@example.com` is not a member");
+    acme.fails(email, 1, "`Ann@example.com` is not a member");
     let channels = format!(
         "[{{name: a, webhook: {{url: '{url}'}}}}, {{name: b, email: {{to: [bob@example.com]}}}}]"
     );
@@ -171,8 +171,8 @@ fn channels_reach_only_public_addresses_and_members() {
         "apply -f {}",
         acme.write("acme.yaml", &format!("channels: {channels}"))
     );
-    acme.fails(&apply, 2, PUBLIC_ONLY);
-    acme.fails(&apply, 2, "`bob@example.com` is not a member");
+    acme.fails(&apply, 1, PUBLIC_ONLY);
+    acme.fails(&apply, 1, "`bob@example.com` is not a member");
     let _ann = Visitor::join(&acme.up, &mail.link_to("ann@example.com", 0));
     acme.ok("channel add ann --email Ann@example.com");
 
