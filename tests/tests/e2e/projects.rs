@@ -7,7 +7,7 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::process::{Plan, Process};
-use vigilmon_tests::receiver::{Manner, Receiver};
+use vigilmon_tests::receiver::{Manner, Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::slack::Slack;
 use vigilmon_tests::target::{Behaviour, Target};
@@ -234,11 +234,12 @@ fn the_examples_in_the_manual_work() {
     let (up, reader) = (Up::start(&options()), Reader::new());
     reader.link(&up.data(), "vigilmon-data");
     let blocks = docs::blocks("operations/projects.md", "sh");
-    let examples: Vec<_> = blocks
+    let mut examples: Vec<_> = blocks
         .iter()
         .filter(|it| it.contains(" payments"))
         .collect();
     assert!(examples.len() >= 4, "{examples:?}");
+    examples.sort_by_key(|it| it.contains("project remove"));
     for example in examples {
         reader.types(example);
     }
@@ -352,7 +353,10 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
     for (tenant, inbox) in [(&operator, "operator"), (&acme, "acme")] {
         ok(
             &tenant.cli,
-            &format!("channel add ops --webhook {}", receiver.url(inbox)),
+            &format!(
+                "channel add ops --webhook {} --secret {SECRET}",
+                receiver.url(inbox)
+            ),
         );
     }
     // The project's notifications remain in the outbox.
