@@ -27,6 +27,8 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon token add --role admin`", "`POST /api/v1/tokens`"),
     ("`vigilmon token list`", "`GET /api/v1/tokens`"),
     ("`incident ack`", "`POST /api/v1/incidents/{ref}/acknowledge`"),
+    ("`--project NAME region unassign`", "`POST /api/v1/config/reassign-region?project=NAME`"),
+    ("a `vigilmon watch` command, an event stream", "an event stream"),
     ("`region unassign`", "`POST /api/v1/config/reassign-region`"),
     ("`agent revoke`", "`DELETE /api/v1/agents/{ref}`"),
     ("`agent token revoke`", "`DELETE /api/v1/agent-tokens/{ref}`"),

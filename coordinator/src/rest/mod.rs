@@ -220,7 +220,7 @@ fn require_incident_subject(
 async fn unchanged(update: &Operation, viewer: Viewer, input: Input) -> Result<Reply, ApiError> {
     let is_get = |it: &&Operation| it.route.verb == Verb::Get && it.route.path == update.route.path;
     let get = Operation::all().iter().find(is_get);
-    let get = get.expect("a unit test checks that every masked PATCH has a GET");
+    let get = get.expect("a unit test checks that every PATCH of a resource has a GET");
     let reply = get.method.call(viewer, input.encode(get).request).await?;
     if let Reply::Message(resource) = &reply
         && let Some(given) = input.body["etag"].as_str().filter(|etag| !etag.is_empty())

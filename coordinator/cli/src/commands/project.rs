@@ -27,7 +27,7 @@ pub(crate) enum ProjectCommand {
     /// Lowering a limit deletes nothing and changes no interval.
     #[command(after_help = "Examples:\n  \
         vigilmon project set acme --plan paid\n  \
-        vigilmon project set acme --max-monitors ''")]
+        vigilmon project set acme --max-monitors 250 --min-every 10s")]
     Set(SetArgs),
     /// List the projects that you can access
     List,

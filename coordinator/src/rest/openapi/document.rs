@@ -211,6 +211,8 @@ fn body_schema(operation: &Operation, schemas: &mut Schemas) -> Option<Value> {
             schema["description"] = "The request body.".into();
             if direction == Direction::Patch {
                 schema["minProperties"] = 1.into();
+                // The update mask is derived from the body, so nothing refers to its schema.
+                schemas.components.remove("FieldMaskInput");
             }
             let name = format!("{}Request", capitalized(id));
             Some(register(schemas, &name, schema))
