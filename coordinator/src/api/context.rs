@@ -236,9 +236,12 @@ impl Viewer {
         }
         let engine = self.engine.in_project(name);
         let viewer = engine.and_then(|it| self.gateway.viewer(Arc::clone(&self.caller), it));
-        // Only operators learn whether the project exists.
+        // Only operators learn whether the project exists. While `default` is the only project,
+        // they are denied too, which clients of a single-project installation rely on.
         viewer.ok_or_else(|| match self.token() {
-            _ if self.is_operator() => not_found(Object::Project, name),
+            _ if self.is_operator() && self.projects().len() > 1 => {
+                not_found(Object::Project, name)
+            }
             Some(_) => ApiError::Denied {
                 message: format!("this token is for project `{own}`"),
                 hint: "specify that project, or omit the project",

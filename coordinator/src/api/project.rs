@@ -91,7 +91,10 @@ fn select(ctx: &Viewer, reference: &str) -> Result<Viewer> {
     // An empty name would select the caller's own project.
     let name = ProjectName::parse(reference);
     let name = name.map_err(|_| error::not_found(Object::Project, reference))?;
-    ctx.clone().in_project(name.as_str())
+    match ctx.clone().in_project(name.as_str()) {
+        Err(_) if ctx.is_operator() => Err(error::not_found(Object::Project, reference)),
+        selected => selected,
+    }
 }
 
 fn new_project(ctx: &Viewer, request: &v1::CreateProjectRequest) -> Result<Project> {

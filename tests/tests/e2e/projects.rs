@@ -170,6 +170,7 @@ fn operators_manage_projects_and_others_see_only_their_own() {
             3,
             "`missing` does not exist",
         ),
+        ("--project missing audit", 3, "`missing` does not exist"),
         ("project show missing", 3, "`missing` does not exist"),
         ("project remove '' --force", 3, "does not exist"),
         ("--project '' token add --role admin", 2, "--project"),
