@@ -115,7 +115,9 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
     acme.fails(&format!("apply -f {}", file("shared")), 1, PUBLIC_ONLY);
     acme.ok(&format!("apply -f {}", file("own")));
     acme.fails("monitor edit inside --regions shared", 1, PUBLIC_ONLY);
-    target.wait_for_hits(&["own"], 1, SOON);
+    wait::until_true("the own region checks", SOON, || {
+        target.hits_from("own") > 0
+    });
     assert_eq!(target.hits_from("shared"), 0);
 
     acme.set("--trusted");
