@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (6, 10_427_962_093_728_253_795),
+        (7, 16_317_446_305_233_163_978),
         "stored messages changed: raise FORMAT, and list it in docs/operations/upgrading.md"
     );
 }
