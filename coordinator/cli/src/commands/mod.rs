@@ -73,6 +73,8 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Region(region::RegionCommand),
     /// Manage projects and their plans
+    ///
+    /// Operators, the admins of the `default` project, create, change and remove projects.
     #[command(subcommand)]
     Project(project::ProjectCommand),
     /// Inspect the coordinators that share a database
@@ -84,16 +86,16 @@ pub(crate) enum Command {
     /// Manage the members of a project
     #[command(subcommand)]
     Member(member::MemberCommand),
-    /// Manage user accounts (for operators)
+    /// Manage user accounts (operators only)
     #[command(subcommand)]
     User(user::UserCommand),
     /// Show the audit log, newest first
     Audit(audit::AuditArgs),
     /// Stream incidents and warnings as they occur
     Watch(watch::WatchArgs),
-    /// Back up the state of a running coordinator
+    /// Back up the state of a running coordinator (operators only)
     Backup(backup::BackupArgs),
-    /// Diagnose the installation (requires the admin role)
+    /// Diagnose the installation (operators only)
     ///
     /// Exits with status 1 if a check fails.
     Doctor,

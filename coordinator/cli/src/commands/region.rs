@@ -72,7 +72,7 @@ pub(crate) struct AddArgs {
         hide_default_value = true
     )]
     display_name: String,
-    /// Hide the region from other projects. Only regions of `default` are shared otherwise
+    /// Hide a region of `default` from other projects. Regions of other projects are always private
     #[arg(long)]
     private: bool,
 }
