@@ -15,6 +15,7 @@ pub mod background;
 pub mod browser;
 pub mod cli;
 pub mod cluster;
+pub mod command_line;
 pub mod crowd;
 pub mod database;
 pub mod discord;

@@ -55,12 +55,12 @@ impl Failure {
         Self::new(exit::FAILED, format!("{}: {message}", flag(field)), remedy)
     }
 
-    /// Reports the problems of a field under its own name, because it is an argument and not a flag.
-    pub(crate) fn with_argument(mut self, field: &str) -> Self {
+    /// Reports the problems of a request field under `name`, for a field without a flag of its name.
+    pub(crate) fn rename_field(mut self, field: &str, name: &str) -> Self {
         let prefix = format!("{}:", flag(field));
         for message in &mut self.messages {
             if let Some(problem) = message.strip_prefix(&prefix) {
-                *message = format!("{field}:{problem}");
+                *message = format!("{name}:{problem}");
             }
         }
         self

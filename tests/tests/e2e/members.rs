@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::{add_project, fails, words};
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::rest::Rest;
@@ -19,21 +20,9 @@ fn options() -> Options {
     Options::coordinator().args(&["--api-rate", "0"])
 }
 
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
-
 #[track_caller]
 fn run(cli: &Cli, line: &str) -> Value {
     cli.json(&words(line))
-}
-
-/// Asserts the exit code of a command, and returns its error.
-#[track_caller]
-fn fails(cli: &Cli, line: &str, code: i32) -> String {
-    let done = cli.run(&words(line));
-    assert_eq!(done.code, code, "{line}: {}", done.err);
-    done.err
 }
 
 /// The path of a one-time link, which works at any coordinator of the installation.
@@ -50,11 +39,8 @@ fn link(cli: &Cli, line: &str) -> String {
 
 /// Creates a project, and returns a CLI with an admin token of it.
 fn project_admin(up: &Up, name: &str, flags: &str) -> Cli {
-    run(&up.cli(), &format!("project add {name} {flags}"));
-    let add = format!("--project {name} token add --role admin --label ci");
-    let token = run(&up.cli(), &add);
-    up.cli()
-        .env("VIGILMON_TOKEN", token["token"].as_str().unwrap())
+    let token = add_project(&up.cli(), name, flags);
+    up.cli().env("VIGILMON_TOKEN", &token)
 }
 
 fn is_signed_in(visitor: &Visitor) -> bool {

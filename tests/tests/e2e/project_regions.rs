@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::{add_project, ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -13,15 +14,6 @@ use crate::scene::SOON;
 
 const NOT_FOUND: i32 = 3;
 const DENIED: i32 = 5;
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
-
-#[track_caller]
-fn ok(cli: &Cli, line: &str) -> String {
-    cli.ok(&words(line))
-}
 
 /// The exit code and the error of a command that must fail.
 #[track_caller]
@@ -38,10 +30,7 @@ fn column(cli: &Cli, line: &str, field: &str) -> Vec<Value> {
 
 /// Creates a project and returns a CLI and the token of its admin.
 fn tenant(up: &Up, name: &str, flags: &str) -> (Cli, String) {
-    ok(&up.cli(), &format!("project add {name} {flags}"));
-    let add = format!("--project {name} token add --role admin --label admin");
-    let created = up.cli().json(&words(&add));
-    let token = created["token"].as_str().unwrap().to_owned();
+    let token = add_project(&up.cli(), name, flags);
     (up.cli().env("VIGILMON_TOKEN", &token), token)
 }
 

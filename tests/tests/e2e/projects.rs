@@ -4,6 +4,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::{add_project, fails, json, ok};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::process::{Plan, Process};
@@ -26,11 +27,7 @@ struct Tenant {
 impl Tenant {
     /// Creates a project, which is trusted so that it can reach the test's servers.
     fn create(up: &Up, name: &str) -> Self {
-        ok(&up.cli(), &format!("project add {name} --trusted"));
-        let add = format!("--project {name} token add --role admin --label admin");
-        let token = json(&up.cli(), &add);
-        assert_eq!(token["project"], name);
-        Self::with_token(up, text(&token["token"]))
+        Self::with_token(up, &add_project(&up.cli(), name, "--trusted"))
     }
 
     fn operator(up: &Up) -> Self {
@@ -68,31 +65,6 @@ impl Tenant {
 
 fn options() -> Options {
     Options::coordinator().args(&["--api-rate", "0"])
-}
-
-/// Splits a command line at spaces. `''` is an empty argument.
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ')
-        .map(|word| word.trim_matches('\''))
-        .collect()
-}
-
-#[track_caller]
-fn ok(cli: &Cli, line: &str) -> String {
-    cli.ok(&words(line))
-}
-
-#[track_caller]
-fn json(cli: &Cli, line: &str) -> Value {
-    cli.json(&words(line))
-}
-
-/// Runs a command that must fail with this exit code, and returns its error output.
-#[track_caller]
-fn fails(cli: &Cli, line: &str, code: i32) -> String {
-    let done = cli.run(&words(line));
-    assert_eq!(done.code, code, "{done:?}");
-    done.err
 }
 
 #[track_caller]

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::{add_project, words};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
@@ -36,12 +37,10 @@ impl Acme {
         let up = Up::start(&options.clone().args(&["--api-rate", "0"]));
         let operator = up.cli();
         operator.ok(&words("region add shared"));
-        operator.ok(&words(&format!("project add acme --trusted {flags}")));
-        let created = operator.json(&words("--project acme token add --role admin"));
-        let token = created["token"].as_str().unwrap();
+        let token = add_project(&operator, "acme", &format!("--trusted {flags}"));
         Self {
-            cli: up.cli().env("VIGILMON_TOKEN", token),
-            rest: Rest::new(&up.url(""), token),
+            cli: up.cli().env("VIGILMON_TOKEN", &token),
+            rest: Rest::new(&up.url(""), &token),
             target: Target::start(),
             operator,
             up,
@@ -90,10 +89,6 @@ impl Acme {
     fn visitor(&self) -> Visitor {
         Visitor::with_token(&self.up, self.rest.token())
     }
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
 }
 
 #[test]

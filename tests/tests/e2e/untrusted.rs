@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::{Cli, Done};
+use vigilmon_tests::command_line::{add_project, words};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
@@ -24,11 +25,7 @@ struct Tenant {
 impl Tenant {
     fn start(options: &Options) -> Self {
         let up = Up::start(options);
-        up.cli().ok(&["project", "add", "acme"]);
-        let created = up
-            .cli()
-            .json(&words("--project acme token add --role admin"));
-        let token = created["token"].as_str().unwrap().to_owned();
+        let token = add_project(&up.cli(), "acme", "");
         let cli = up.cli().env("VIGILMON_TOKEN", &token);
         Self { up, cli, token }
     }
@@ -78,10 +75,6 @@ impl Tenant {
             done.out.contains("address_denied")
         });
     }
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
 }
 
 #[test]

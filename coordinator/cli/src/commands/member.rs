@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use super::done;
-use super::token::Role;
+use super::token::{Role, role};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
@@ -61,7 +61,7 @@ pub(crate) async fn run(
     format: Format,
 ) -> Result<u8, Failure> {
     let result = execute(command, client, format).await;
-    result.map_err(|failure| failure.with_argument("email"))
+    result.map_err(|failure| failure.rename_field("email", "email"))
 }
 
 async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Result<u8, Failure> {
@@ -142,10 +142,6 @@ pub(super) fn removed(email: &str, format: Format) -> u8 {
     let email = email.trim().to_lowercase();
     let value = json!({ "email": email, "removed": true });
     done(format, &format!("removed {email}"), &value)
-}
-
-pub(super) fn role(role: v1::Role) -> String {
-    format::word(role.as_str_name(), "ROLE_")
 }
 
 fn state(member: &v1::Member) -> String {

@@ -219,13 +219,7 @@ impl Limit {
 
 /// Replaces the name of the request field that differs from its flag.
 fn with_flag_names(status: tonic::Status) -> Failure {
-    let mut failure = Failure::from(status);
-    for message in &mut failure.messages {
-        if let Some(rest) = message.strip_prefix("--min-every-seconds:") {
-            *message = format!("--min-every:{rest}");
-        }
-    }
-    failure
+    Failure::from(status).rename_field("min_every_seconds", "--min-every")
 }
 
 async fn list(client: &Client, format: Format) -> Result<u8, Failure> {

@@ -137,8 +137,8 @@ fn called(token: &v1::Token) -> &str {
     }
 }
 
-fn role(token: &v1::Token) -> String {
-    format::word(token.role().as_str_name(), "ROLE_")
+pub(super) fn role(role: v1::Role) -> String {
+    format::word(role.as_str_name(), "ROLE_")
 }
 
 /// How a token stands by the clock of this machine.
@@ -152,7 +152,7 @@ fn row(token: &v1::Token) -> [String; 5] {
     [
         token.id.clone(),
         token.label.clone(),
-        role(token),
+        role(token.role()),
         format::token_state_text(state(token)),
         format::minute_text(until),
     ]
@@ -163,7 +163,7 @@ fn to_json(token: &v1::Token) -> Value {
         "id": token.id,
         "name": format::text(&token.label),
         "project": token.project,
-        "role": role(token),
+        "role": role(token.role()),
         "state": state(token),
         "created_at": format::time_json(token.create_time.as_ref()),
         "expires_at": format::time_json(token.expire_time.as_ref()),

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use super::done;
-use super::member::{Address, removed, role};
+use super::member::{Address, removed};
+use super::token::role;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
@@ -32,7 +33,7 @@ pub(crate) async fn run(
     format: Format,
 ) -> Result<u8, Failure> {
     let result = execute(command, client, format).await;
-    result.map_err(|failure| failure.with_argument("email"))
+    result.map_err(|failure| failure.rename_field("email", "email"))
 }
 
 async fn execute(command: &UserCommand, client: &Client, format: Format) -> Result<u8, Failure> {
