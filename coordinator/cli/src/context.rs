@@ -79,7 +79,7 @@ pub(crate) struct ContextFlags {
         value_name = "NAME",
         env = "VIGILMON_PROJECT"
     )]
-    project: Option<String>,
+    pub(crate) project: Option<String>,
 }
 
 /// What a client needs.

@@ -128,6 +128,9 @@ pub fn main() -> ExitCode {
     if arguments.no_color {
         anstream::ColorChoice::Never.write_global();
     }
+    if let Some(project) = &arguments.context.project {
+        output::select_project(project);
+    }
     for line in &warnings {
         output::note(line);
     }

@@ -14,9 +14,11 @@ use crate::format;
 
 mod csv;
 mod fit;
+mod selected_project;
 
 pub(crate) use csv::csv;
 pub(crate) use fit::{GAP, columns, cut};
+pub(crate) use selected_project::select_project;
 
 /// How data is printed.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -146,7 +148,8 @@ fn hint(text: &str) {
 
 /// Prints to stderr: as [`sentence`], behind a head. Tokens are masked.
 fn complain(head: &str, text: &str) {
-    for line in readable(head, &mask_tokens(text), terminal_width(std::io::stderr())) {
+    let text = selected_project::add_to_commands(text);
+    for line in readable(head, &mask_tokens(&text), terminal_width(std::io::stderr())) {
         eprintln!("{line}");
     }
 }

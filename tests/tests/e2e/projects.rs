@@ -146,6 +146,11 @@ fn operators_manage_projects_and_others_see_only_their_own() {
         ("project show missing", 3, "`missing` does not exist"),
         ("project remove '' --force", 3, "does not exist"),
         ("--project '' token add --role admin", 2, "--project"),
+        (
+            "--project beta route add all --to missing",
+            1,
+            "`vigilmon --project beta channel add`",
+        ),
     ] {
         let printed = fails(cli, line, code);
         assert!(printed.contains(error), "{line}: {printed}");
