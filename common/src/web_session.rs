@@ -12,10 +12,12 @@
 //! whether its token is still good, its owner decides anew at each request. Nothing of it is
 //! stored: after a start everybody signs in again.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
+use crate::id::ProjectId;
 use crate::time::Time;
 
 /// How long a link may be followed.
@@ -24,9 +26,9 @@ pub const LINK_FOR: Duration = Duration::from_mins(10);
 pub const IDLE_FOR: Duration = Duration::from_hours(7 * 24);
 /// A session ends after this, however busy.
 pub const SESSION_FOR: Duration = Duration::from_hours(30 * 24);
-/// Most links at once; the oldest makes room.
+/// The maximum number of links. The project with the most links loses its oldest one first.
 pub const LINKS_MAX: usize = 1000;
-/// Most sessions at once; the one that was idle for longest makes room.
+/// The maximum number of sessions. The project with the most sessions loses its longest-idle one first.
 pub const SESSIONS_MAX: usize = 10_000;
 
 /// Most sessions of one pass; the one that was idle for longest makes room. So nobody ends the sessions
@@ -54,6 +56,7 @@ pub enum LinkRefused {
 struct Link<P> {
     /// What it lets do; `None` once it was followed.
     pass: Option<P>,
+    project: ProjectId,
     made: Time,
 }
 
@@ -69,14 +72,30 @@ struct WebSession<P> {
 pub struct WebSessions<P> {
     links: HashMap<Digest, Link<P>>,
     sessions: HashMap<Digest, WebSession<P>>,
+    project_of: fn(&P) -> ProjectId,
 }
 
 impl<P> Default for WebSessions<P> {
     fn default() -> Self {
+        Self::by_project(|_| ProjectId::DEFAULT)
+    }
+}
+
+impl<P> WebSessions<P> {
+    /// Shares the limits among projects, so that one cannot evict all links or sessions of another.
+    #[must_use]
+    pub fn by_project(project_of: fn(&P) -> ProjectId) -> Self {
         Self {
             links: HashMap::new(),
             sessions: HashMap::new(),
+            project_of,
         }
+    }
+
+    /// The project that a link signs in to.
+    #[must_use]
+    pub fn link_project(&self, link: &Digest) -> Option<ProjectId> {
+        self.links.get(link).map(|link| link.project)
     }
 }
 
@@ -87,11 +106,14 @@ impl<P: Clone + PartialEq> WebSessions<P> {
         self.links
             .retain(|_, link| now.since(link.made) < 2 * LINK_FOR);
         if self.links.len() >= LINKS_MAX {
-            remove_first(&mut self.links, |link| link.made);
+            evict(&mut self.links, |link| (link.project, link.made));
         }
-        let made = now;
-        let pass = Some(pass);
-        self.links.insert(digest, Link { pass, made });
+        let link = Link {
+            project: (self.project_of)(&pass),
+            pass: Some(pass),
+            made: now,
+        };
+        self.links.insert(digest, link);
     }
 
     /// Whether a link would let somebody in; it stays unused.
@@ -134,7 +156,8 @@ impl<P: Clone + PartialEq> WebSessions<P> {
             self.sessions.retain(|_, session| session.is_on(now));
         }
         if self.sessions.len() >= SESSIONS_MAX {
-            remove_first(&mut self.sessions, |session| session.seen);
+            let project_of = self.project_of;
+            evict(&mut self.sessions, |it| (project_of(&it.pass), it.seen));
         }
         let (began, seen) = (now, now);
         self.sessions
@@ -164,10 +187,18 @@ impl<P> WebSession<P> {
     }
 }
 
-fn remove_first<T>(of: &mut HashMap<Digest, T>, by: impl Fn(&T) -> Time) {
-    let first = of.iter().min_by_key(|(digest, one)| (by(one), **digest));
-    if let Some(digest) = first.map(|(digest, _)| *digest) {
-        of.remove(&digest);
+/// Removes the oldest entry of the project that has the most entries.
+fn evict<T>(entries: &mut HashMap<Digest, T>, describe: impl Fn(&T) -> (ProjectId, Time)) {
+    let mut counts = HashMap::<ProjectId, usize>::new();
+    for entry in entries.values() {
+        *counts.entry(describe(entry).0).or_default() += 1;
+    }
+    let ranks = entries.iter().map(|(digest, entry)| {
+        let (project, time) = describe(entry);
+        (Reverse(counts[&project]), time, *digest)
+    });
+    if let Some((_, _, digest)) = ranks.min() {
+        entries.remove(&digest);
     }
 }
 
@@ -260,6 +291,30 @@ mod tests {
         let late = T + LINK_FOR;
         assert_eq!(sessions.follow(&[2; 32], late), Err(LinkRefused::Expired));
         assert_eq!(sessions.follow(&[3; 32], T), Err(LinkRefused::Unknown));
+    }
+
+    #[test]
+    fn a_project_that_fills_the_limits_evicts_only_its_own_links_and_sessions() {
+        let mut sessions = WebSessions::<(ProjectId, usize)>::by_project(|pass| pass.0);
+        let (operator, tenant) = ((ProjectId::DEFAULT, 0), ProjectId::from_bytes([1; 16]));
+        sessions.link([255; 32], operator, T);
+        sessions.begin([255; 32], operator, T);
+        let later = T + Duration::from_secs(1);
+        for n in 0..SESSIONS_MAX - 1 {
+            let mut digest = [0; 32];
+            digest[..size_of::<usize>()].copy_from_slice(&n.to_be_bytes());
+            if n < LINKS_MAX {
+                sessions.link(digest, (tenant, n), later);
+            }
+            // `begin` scans all sessions, which would make this loop slow.
+            let (pass, began, seen) = ((tenant, n), later, later);
+            sessions.sessions.insert(digest, WebSession { pass, began, seen });
+        }
+        sessions.begin([254; 32], (tenant, SESSIONS_MAX), later);
+        assert_eq!(sessions.follow(&[255; 32], later), Ok(operator));
+        assert_eq!(sessions.request(&[255; 32], later), Some(operator));
+        assert_eq!(sessions.look(&[0; 32], later), Err(LinkRefused::Unknown));
+        assert_eq!(sessions.request(&[0; 32], later), None);
     }
 
     #[test]

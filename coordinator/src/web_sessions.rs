@@ -85,10 +85,20 @@ impl SignedIn {
 #[derive(Clone, Debug, Default)]
 pub struct WebSessions(Arc<Mutex<Inner>>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Inner {
     web_sessions: web_session::WebSessions<Permissions>,
     attempts: Attempts,
+}
+
+impl Default for Inner {
+    fn default() -> Self {
+        let project_of = |it: &Permissions| it.project.unwrap_or(ProjectId::DEFAULT);
+        Self {
+            web_sessions: web_session::WebSessions::by_project(project_of),
+            attempts: Attempts::default(),
+        }
+    }
 }
 
 impl WebSessions {
@@ -108,6 +118,12 @@ impl WebSessions {
     /// It would not.
     pub fn look(&self, secret: &str, now: Time) -> Result<(), LinkRefused> {
         self.lock().web_sessions.look(&token::digest(secret), now)
+    }
+
+    /// The project that a link signs in to.
+    pub(crate) fn link_project(&self, secret: &str) -> Option<ProjectId> {
+        let digest = token::digest(secret);
+        self.lock().web_sessions.link_project(&digest)
     }
 
     /// Follows a link; the secret of the session that begins.

@@ -168,6 +168,16 @@ fn a_sign_in_link_for_a_project_grants_nothing_outside_it() {
     run(&up.cli(), "project add beta");
     let url = up.cli().ok(&["--project", "acme", "sign-in"]);
     let visitor = Visitor::new(&up);
+    // The page submits itself, unless that would replace a session with one for another project.
+    let submits_itself = |visitor: &Visitor, url: &str| {
+        let page = visitor.get(url.trim()).expect(200);
+        page.body.contains("enter.js")
+    };
+    let operator = Visitor::operator(&up);
+    assert!(submits_itself(&visitor, &url));
+    assert!(submits_itself(&operator, &up.cli().ok(&["sign-in"])));
+    assert!(!submits_itself(&operator, &url));
+    operator.get(url.trim()).shows("project acme");
     let home = visitor.follow(visitor.post(url.trim(), &[])).expect(200);
     assert!(
         home.url.path().starts_with("/projects/acme"),

@@ -1,9 +1,11 @@
 //! Access for visitors who sign in to the dashboard or sign out.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::TokenId;
+use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 use vigilmon_common::web_session::LinkRefused;
 
@@ -35,13 +37,20 @@ impl SessionAccess {
         if token.role == Role::Ingest {
             return Err(TokenRejected::IngestOnly);
         }
-        let permissions = Permissions::of(&token, token.role);
+        let engine = self.engine.in_project(&token.project);
+        let project = engine.ok_or(TokenRejected::Unknown)?.project();
+        let permissions = Permissions::of(&token, token.role).in_project(project.id);
         Ok((token.id, self.sessions.begin(permissions, self.now())))
     }
 
     /// Checks a link without using it.
     pub(crate) fn check_link(&self, link: &str) -> Result<(), LinkRefused> {
         self.sessions.look(link, self.now())
+    }
+
+    /// The project that a link signs in to.
+    pub(crate) fn link_project(&self, link: &str) -> Option<Arc<Project>> {
+        self.engine.project_by_id(self.sessions.link_project(link)?)
     }
 
     /// Uses a link, and returns the session's secret.

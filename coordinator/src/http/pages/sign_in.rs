@@ -1,7 +1,8 @@
 //! Signing in with a password, a token or a single-use link, and signing out.
 //!
 //! Opening a link only shows a button, which the page's script presses: programs that look at
-//! links in mails and chats would use it up otherwise.
+//! links in mails and chats would use it up otherwise. Any tenant can create a link, so the script
+//! does not replace an existing session with one for a project other than `default`.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use serde::Deserialize;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
 
-use super::account::form::{AccountForm, Input, render};
+use super::account::form::{AccountForm, Input, Link, render};
 use super::account::{self, code};
 use super::guard::{cookies, own_path, sign_in_path, user};
 use super::{Pages, cookie, refused, see_other};
@@ -78,7 +79,7 @@ pub(super) async fn page(
     headers: HeaderMap,
 ) -> Response {
     let to = own_path(&back.to);
-    if user(&pages, &headers).is_some() || account::signed_in(&pages, &headers).is_some() {
+    if has_session(&pages, &headers) {
         return see_other(to);
     }
     form(&pages, to, "", Rejections::default(), "")
@@ -140,13 +141,31 @@ pub(super) async fn link(
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
     Path(link): Path<String>,
     Query(back): Query<Back>,
+    headers: HeaderMap,
 ) -> Response {
     if let Err(why) = pages.sessions.check_link(&link) {
         return not_signed_in(&pages, peer, || bad_link(why));
     }
     let to = own_path(&back.to);
     let base = &pages.base;
-    render(&EnterPage { base, to })
+    let project = pages.sessions.link_project(&link);
+    let Some(project) = project.filter(|it| !it.id.is_default() && has_session(&pages, &headers))
+    else {
+        return render(&EnterPage { base, to });
+    };
+    let text = format!(
+        "This link replaces your current session with one for project {}. Continue only if you \
+         expected the link.",
+        project.name
+    );
+    let action = format!("/sign-in/{link}");
+    AccountForm::new(base, &action, &[], "Sign in", Rejections::default())
+        .hidden("to", to)
+        .page("Sign in", &text, &[Link::new("/", "Cancel")])
+}
+
+fn has_session(pages: &Pages, headers: &HeaderMap) -> bool {
+    user(pages, headers).is_some() || account::signed_in(pages, headers).is_some()
 }
 
 /// Follows a link.
