@@ -44,6 +44,11 @@ impl JoinRules {
             .collect()
     }
 
+    /// The projects that the rules refer to. They need not exist.
+    pub fn projects(&self) -> impl Iterator<Item = &ProjectName> {
+        self.0.iter().map(|rule| &rule.project)
+    }
+
     /// Whether there are no rules.
     #[must_use]
     pub fn is_empty(&self) -> bool {

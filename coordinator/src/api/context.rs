@@ -10,7 +10,7 @@ use std::sync::Arc;
 use http::{HeaderMap, header};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::account::{Account, Email};
-use vigilmon_common::project::Project;
+use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::time::Time;
 
 use super::access::account::AccountAccess;
@@ -88,8 +88,8 @@ impl Gateway {
     }
 
     /// The access for the account pages. Each call starts with new rate limits.
-    pub(crate) fn new_account_access(&self) -> AccountAccess {
-        AccountAccess::new(&self.0, self.mailer().cloned())
+    pub(crate) fn new_account_access(&self, reserved_names: Arc<[ProjectName]>) -> AccountAccess {
+        AccountAccess::new(&self.0, self.mailer().cloned(), reserved_names)
     }
 
     /// `None` if no SMTP server is configured.

@@ -7,6 +7,7 @@ use vigilmon_tests::background::ask;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::oidc::Provider;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Page, Visitor};
 
@@ -285,7 +286,9 @@ fn an_invitation_works_once_and_never_sets_the_password_of_an_existing_account()
 #[test]
 fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
     let mail = MailServer::start();
-    let up = Up::start(&Options::coordinator().smtp(&mail).args(&["--sign-up"]));
+    let flags = ["--sign-up", "--oidc-join", "example.org=staff:viewer"];
+    let options = Options::coordinator().smtp(&mail).args(&flags);
+    let up = Up::start(&Provider::stopped().configure(options));
     let visitor = Visitor::new(&up);
     visitor.get("/sign-in").shows("/account/sign-up");
     Visitor::set_up(&up, ADMIN);
@@ -309,6 +312,7 @@ fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
         .expect(422)
         .shows("too short")
         .shows("not available");
+    create(PASSWORD, "staff").expect(422).shows("not available");
     create(PASSWORD, "My Team")
         .expect(422)
         .shows("value=\"My Team\"");

@@ -6,7 +6,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use vigilmon_common::account::{Account, Email, MemberRole};
-use vigilmon_common::project::Project;
+use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::sign_in::mail_limit::MailLimit;
 use vigilmon_common::sign_in::throttle::Throttle;
 use vigilmon_common::time::Time;
@@ -38,6 +38,8 @@ pub(crate) struct AccountAccess {
     key: SecretKey,
     mailer: Option<AccountMailer>,
     sign_up: bool,
+    /// Names that sign-up rejects, because single sign-on would add users to the new project.
+    reserved_names: Arc<[ProjectName]>,
     hasher: Hasher,
     limits: Arc<Mutex<Limits>>,
 }
@@ -55,12 +57,13 @@ pub(crate) struct SignedIn {
 }
 
 impl AccountAccess {
-    pub(in crate::api) fn new(api: &Api, mailer: Option<AccountMailer>) -> Self {
+    pub(in crate::api) fn new(api: &Api, mailer: Option<AccountMailer>, reserved_names: Arc<[ProjectName]>) -> Self {
         Self {
             engine: api.engine.clone(),
             key: api.key.clone(),
             mailer,
             sign_up: api.surroundings.sign_up,
+            reserved_names,
             hasher: Hasher::new(api.surroundings.http_connections),
             limits: Arc::default(),
         }

@@ -59,6 +59,11 @@ impl OidcAccess {
         }
     }
 
+    /// The projects of the `--oidc-join` rules.
+    pub(crate) fn join_projects(&self) -> Arc<[ProjectName]> {
+        self.client.settings.join.projects().cloned().collect()
+    }
+
     /// Returns the provider's URL, and the value of the cookie that the callback requires.
     pub(crate) async fn start(&self, intent: Intent) -> Result<(Url, String), SsoError> {
         if let Intent::Invitation { secret } = &intent {

@@ -117,9 +117,10 @@ pub(super) fn router(
     ack_links: AckAccess,
     public_url: Arc<Url>,
 ) -> Router {
+    let reserved_names = oidc.as_ref().map(OidcAccess::join_projects);
     let pages = Pages {
         base: BasePath::of(&public_url),
-        accounts: gateway.new_account_access(),
+        accounts: gateway.new_account_access(reserved_names.unwrap_or_default()),
         oidc,
         ack_links,
         sessions,

@@ -114,9 +114,10 @@ impl AccountAccess {
 
     fn available_name(&self, text: &str) -> Result<ProjectName, Rejection> {
         let name = ProjectName::parse(text)?;
-        match self.engine.in_project(name.as_str()) {
-            Some(_) => Err(AccountError::ProjectExists.into()),
-            None => Ok(name),
+        let exists = self.engine.in_project(name.as_str()).is_some();
+        if exists || self.reserved_names.contains(&name) {
+            return Err(AccountError::ProjectExists.into());
         }
+        Ok(name)
     }
 }
