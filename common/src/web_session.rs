@@ -308,7 +308,9 @@ mod tests {
             }
             // `begin` scans all sessions, which would make this loop slow.
             let (pass, began, seen) = ((tenant, n), later, later);
-            sessions.sessions.insert(digest, WebSession { pass, began, seen });
+            sessions
+                .sessions
+                .insert(digest, WebSession { pass, began, seen });
         }
         sessions.begin([254; 32], (tenant, SESSIONS_MAX), later);
         assert_eq!(sessions.follow(&[255; 32], later), Ok(operator));

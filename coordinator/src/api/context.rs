@@ -184,9 +184,12 @@ impl Viewer {
         }
     }
 
-    /// The caller's name in the audit log.
+    /// The caller's name in the audit log. A token is marked if its label could pass for an account.
     pub(crate) fn name(&self) -> String {
         match &*self.caller {
+            Caller::Token(user) if user.token.label.contains('@') && self.engine.has_accounts() => {
+                format!("{} (token)", user.name())
+            }
             Caller::Token(user) => user.name(),
             Caller::Account { email, .. } => email.to_string(),
         }

@@ -56,7 +56,12 @@ fn can_join(up: &Up, link: &str) -> bool {
 fn a_role_applies_from_joining_and_changes_with_the_next_request() {
     let up = Up::start(&options());
     let cli = up.cli();
-    let replaced = link(&cli, "member invite dev@example.com --role admin");
+    let token = run(&cli, "token add --role admin --label dev@example.com");
+    let namesake = up
+        .cli()
+        .env("VIGILMON_TOKEN", token["token"].as_str().unwrap());
+    let replaced = link(&namesake, "member invite dev@example.com --role admin");
+    assert_eq!(run(&cli, "audit")[0]["actor"], DEV, "no account exists yet");
     let invitation = cli.json(&["member", "invite", " Dev@Example.COM ", "--role", "viewer"]);
     assert_eq!(invitation["email"], DEV);
     let invited = json!([{ "email": DEV, "role": "viewer", "state": "invited" }]);
@@ -74,7 +79,8 @@ fn a_role_applies_from_joining_and_changes_with_the_next_request() {
     assert!(fails(&cli, "member invite DEV@example.com --role admin", 1).contains("exists"));
 
     dev.get("/heartbeats/new").expect(200);
-    run(&cli, "member set dev@example.com --role viewer");
+    run(&namesake, "member set dev@example.com --role viewer");
+    assert_eq!(run(&cli, "audit")[0]["actor"], "dev@example.com (token)");
     dev.get("/heartbeats/new").expect(403);
     dev.get("/heartbeats").expect(200);
     run(&cli, "member remove dev@example.com");

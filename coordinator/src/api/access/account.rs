@@ -57,7 +57,11 @@ pub(crate) struct SignedIn {
 }
 
 impl AccountAccess {
-    pub(in crate::api) fn new(api: &Api, mailer: Option<AccountMailer>, reserved_names: Arc<[ProjectName]>) -> Self {
+    pub(in crate::api) fn new(
+        api: &Api,
+        mailer: Option<AccountMailer>,
+        reserved_names: Arc<[ProjectName]>,
+    ) -> Self {
         Self {
             engine: api.engine.clone(),
             key: api.key.clone(),

@@ -28,7 +28,8 @@ impl FromRequestParts<Pages> for FirstOperator {
     async fn from_request_parts(parts: &mut Parts, pages: &Pages) -> Result<Self, Response> {
         if pages.accounts.has_accounts() {
             let text = "The first account has already been created.";
-            let hint = "To get an account, ask an admin of your project for an invitation.";
+            let hint = "To get an account, ask an admin of your project for an invitation. An \
+                        operator can run `vigilmon member invite EMAIL --role admin`.";
             return Err(refused(
                 StatusCode::NOT_FOUND,
                 "Setup is complete",
