@@ -22,6 +22,8 @@ const RECENT_MAX: usize = 4096;
 const GIVEN_MAX: usize = 256;
 /// Watchers at once.
 const WATCHERS_MAX: usize = 256;
+/// How many of them are reserved for `default`.
+const WATCHERS_RESERVED: usize = 32;
 
 /// What watchers are told, to be committed with what it tells.
 pub(crate) fn change(project: ProjectId, body: Body) -> Change {
@@ -200,6 +202,9 @@ impl Watcher {
     ) -> Result<Self, WatchError> {
         let permit = Arc::clone(&events.watchers).try_acquire_owned();
         let permit = permit.map_err(|_| WatchError::TooMany)?;
+        if !project.is_default() && events.watchers.available_permits() < WATCHERS_RESERVED {
+            return Err(WatchError::TooMany);
+        }
         let newest = events.now();
         let cursor = cursor.unwrap_or(newest);
         if cursor > newest {
@@ -363,6 +368,22 @@ mod tests {
         for events in [live, Events::new(commit)] {
             let watcher = Watcher::from(&events, &stores, project, Some(PendingId::START));
             assert_eq!(seconds(&watcher.await.unwrap().next().await.unwrap()), [2]);
+        }
+    }
+
+    #[tokio::test]
+    async fn other_projects_cannot_use_up_the_streams_of_default() {
+        let stores = memory::stores(Epoch::from_bytes([1; 16]));
+        let events = Events::new(CommitNo(0));
+        let mut open = Vec::new();
+        for (project, total) in [
+            (ProjectId::from_bytes([7; 16]), WATCHERS_MAX - WATCHERS_RESERVED),
+            (ProjectId::DEFAULT, WATCHERS_MAX),
+        ] {
+            while let Ok(watcher) = Watcher::from(&events, &stores, project, None).await {
+                open.push(watcher);
+            }
+            assert_eq!(open.len(), total);
         }
     }
 

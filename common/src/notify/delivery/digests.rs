@@ -10,6 +10,7 @@ pub(super) const DIGEST_MAX: usize = 5_000;
 impl Delivery {
     /// Applies the digest and rate limit rules of a channel's type. `None` means that it was removed.
     pub fn configure_channel(&mut self, id: ChannelId, channel: Option<&Channel>) {
+        self.queues.set_project(id, channel.map(|it| it.project));
         // Notifications for a disabled channel go to its fallback without waiting for a digest.
         let enabled = channel.filter(|it| it.disabled.is_none());
         self.set_takes_digests(id, enabled.is_some_and(|it| it.kind.takes_digests()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::pace::Pace;
 use super::rejections::Rejections;
-use crate::id::ChannelId;
+use crate::id::{ChannelId, ProjectId};
 use crate::notify::row::{Row, RowSubject};
 use crate::time::Time;
 
@@ -14,7 +14,7 @@ use crate::time::Time;
 pub struct Limits {
     /// To one channel while it takes what it is sent; one that fails gets one at a time.
     pub per_channel: usize,
-    /// To all channels together.
+    /// To all channels of `default` together. Other projects have separate limits.
     pub in_all: usize,
 }
 
@@ -24,6 +24,31 @@ impl Default for Limits {
             per_channel: 8,
             in_all: 64,
         }
+    }
+}
+
+/// The concurrent attempts of one project other than `default`.
+pub(super) const PER_PROJECT: usize = 16;
+/// The concurrent attempts of all projects other than `default` together.
+pub(super) const OTHER_PROJECTS: usize = 128;
+
+/// The attempts in progress. They are counted by project, so that one project's slow recipients
+/// cannot delay the notifications of `default` or use up the slots of the other projects.
+#[derive(Default)]
+struct Slots {
+    default: usize,
+    others: usize,
+    by_project: BTreeMap<ProjectId, usize>,
+}
+
+impl Slots {
+    /// `None` stands for `default`.
+    fn has_room(&self, project: Option<&ProjectId>, limits: Limits) -> bool {
+        let Some(project) = project else {
+            return self.default < limits.in_all;
+        };
+        let used = self.by_project.get(project).copied().unwrap_or(0);
+        self.others < OTHER_PROJECTS && used < PER_PROJECT
     }
 }
 
@@ -121,8 +146,9 @@ pub(super) struct Queues {
     limits: Limits,
     lines: BTreeMap<LineKey, Line>,
     queues: BTreeMap<Destination, ChannelQueue>,
-    in_flight: usize,
-    /// Of these, to single receivers of each channel: together they get as much room as a channel.
+    /// The project of each channel that does not belong to `default`.
+    projects: BTreeMap<ChannelId, ProjectId>,
+    /// The attempts to single recipients of each channel, which share the limit of one channel.
     to_receivers: BTreeMap<ChannelId, usize>,
 }
 
@@ -222,7 +248,6 @@ impl Queues {
 
     /// An attempt of the row has ended.
     pub(super) fn landed(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
-        self.in_flight = self.in_flight.saturating_sub(1);
         let key = key(row);
         let queue = self.queue(&key.1);
         queue.in_flight = queue.in_flight.saturating_sub(1);
@@ -285,6 +310,15 @@ impl Queues {
         }
     }
 
+    /// `None` means that the channel was removed. Its remaining attempts still count for its project.
+    pub(super) fn set_project(&mut self, channel: ChannelId, project: Option<ProjectId>) {
+        if let Some(project) = project.filter(|it| !it.is_default()) {
+            self.projects.insert(channel, project);
+        } else if !self.queues.contains_key(&Destination::whole(channel)) {
+            self.projects.remove(&channel);
+        }
+    }
+
     /// Whether any row about this is in line.
     pub(super) fn any_of(&self, subject: &RowSubject) -> bool {
         let lowest = Destination::whole(ChannelId::from_bytes([0; 16]));
@@ -305,9 +339,6 @@ impl Queues {
         now: Time,
         subject_of: impl Fn(u64) -> Option<RowSubject>,
     ) -> Option<u64> {
-        if self.in_flight >= self.limits.in_all {
-            return None;
-        }
         let starts = self.with_room().filter_map(|(to, queue)| {
             let start = queue.next_start().filter(|start| *start <= now)?;
             Some((start, to))
@@ -317,7 +348,6 @@ impl Queues {
         let queue = self.queue(&to);
         let (_, id) = queue.pop_next(now)?;
         queue.in_flight += 1;
-        self.in_flight += 1;
         if to.receiver.is_some() {
             *self.to_receivers.entry(to.channel).or_default() += 1;
         }
@@ -332,20 +362,35 @@ impl Queues {
 
     /// When the next attempt may start, if no other ends before.
     pub(super) fn next_start(&self) -> Option<Time> {
-        if self.in_flight >= self.limits.in_all {
-            return None;
-        }
         let starts = self.with_room().filter_map(|(_, queue)| queue.next_start());
         starts.min()
     }
 
     /// The queues that may have one more attempt under way.
     fn with_room(&self) -> impl Iterator<Item = (&Destination, &ChannelQueue)> {
-        self.queues.iter().filter(|(to, queue)| {
+        let slots = self.slots();
+        self.queues.iter().filter(move |(to, queue)| {
+            if queue.pending == 0 || !slots.has_room(self.projects.get(&to.channel), self.limits) {
+                return false;
+            }
             let to_receivers = self.to_receivers.get(&to.channel).copied();
             let crowded = to_receivers.unwrap_or(0) >= self.limits.per_channel;
             queue.has_room(self.limits) && !(crowded && to.receiver.is_some())
         })
+    }
+
+    fn slots(&self) -> Slots {
+        let mut slots = Slots::default();
+        for (to, queue) in self.queues.iter().filter(|(_, queue)| queue.in_flight > 0) {
+            match self.projects.get(&to.channel) {
+                Some(project) => {
+                    slots.others += queue.in_flight;
+                    *slots.by_project.entry(*project).or_default() += queue.in_flight;
+                }
+                None => slots.default += queue.in_flight,
+            }
+        }
+        slots
     }
 
     /// Puts the head of a line, unless one of it is in flight, into its queue.

@@ -499,6 +499,33 @@ fn attempts_are_bounded_per_channel_and_in_all() {
 }
 
 #[test]
+fn slow_recipients_of_one_project_do_not_delay_other_projects() {
+    let mut desk = Desk::new();
+    // Queues 100 rows to 10 channels of a project, and returns how many attempts start.
+    let flood = |desk: &mut Desk, project: u8| {
+        let channels = project * 10..project * 10 + 10;
+        for n in channels.clone() {
+            let mut channel = crate::notify::testkit::channel(n);
+            channel.project = crate::id::ProjectId::from_bytes([project; 16]);
+            desk.machine.configure_channel(channel.id, Some(&channel));
+            desk.machine.set_takes_digests(channel.id, false);
+        }
+        let rows = channels.flat_map(|to| (0..10).map(move |n| (to, n)));
+        let rows = rows.map(|(to, n)| opened(u64::from(to) * 100 + u64::from(n), n, to));
+        desk.add(rows.collect()).len()
+    };
+    let started: Vec<usize> = (1..=9).map(|project| flood(&mut desk, project)).collect();
+    assert_eq!(started[..8], [queue::PER_PROJECT; 8]);
+    assert_eq!(started.iter().sum::<usize>(), queue::OTHER_PROJECTS);
+
+    // Removing a channel does not move its attempts to `default`.
+    for n in 10..100 {
+        desk.machine.configure_channel(channel_id(n), None);
+    }
+    assert_eq!(flood(&mut desk, 0), Limits::default().in_all);
+}
+
+#[test]
 fn an_event_that_a_receiver_has_no_use_for_is_not_copied() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
