@@ -5,14 +5,18 @@
 //! to read, after an upgrade a week of them. It goes in small steps with pauses, so that it never keeps
 //! a processor from what is urgent, and the timer goes on in between.
 
+use std::cmp::Reverse;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::RUNNING_MAX;
 use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
 
 use super::context::EngineContext;
+use super::projects::ProjectState;
 use crate::store::{Change, HistoryRecord};
 
 /// How often records move and what is old is dropped.
@@ -29,6 +33,8 @@ pub(crate) const RAW_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 const FIGURES_KEPT: Duration = Duration::from_secs(400 * 24 * 3600);
 /// How long a closed incident stays in the state.
 const CLOSED_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
+/// How many closed incidents of an untrusted project stay in the state, which is held in memory.
+const UNTRUSTED_CLOSED_MAX: usize = 200;
 
 /// Runs until `stop`. A storage error ends the process.
 pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
@@ -91,13 +97,7 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
         .await?;
     history.drop_marks_before(trusted - FIGURES_KEPT).await?;
     let projects = context.projects.all();
-    let old = projects
-        .iter()
-        .flat_map(|project| project.incidents.all())
-        .filter(|i| {
-            i.resolved_at
-                .is_some_and(|at| trusted.since(at) > CLOSED_KEPT)
-        });
+    let old = projects.iter().flat_map(|it| to_archive(it, trusted));
     let old: Vec<_> = old.collect();
     if old.is_empty() {
         return Ok(());
@@ -110,6 +110,8 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
         changes.push(Change::RemoveIncident(incident.id));
     }
     context.stores.state.commit(changes).await?;
+    // Lookups read only the state and the history, so the incidents must be in one of them.
+    context.stores.settle().await?;
     for incident in old {
         context
             .projects
@@ -120,14 +122,28 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
     Ok(())
 }
 
+/// The closed incidents that move from the state to the history.
+fn to_archive(project: &ProjectState, now: Time) -> Vec<Arc<Incident>> {
+    let mut closed = project.incidents.all();
+    closed.retain(|it| it.resolved_at.is_some());
+    closed.sort_by_key(|it| Reverse(it.resolved_at));
+    let mut kept = closed.partition_point(|it| it.resolved_at >= Some(now - CLOSED_KEPT));
+    if !project.settings().trusted {
+        kept = kept.min(UNTRUSTED_CLOSED_MAX);
+    }
+    closed.split_off(kept)
+}
+
 #[cfg(test)]
 mod tests {
     use tokio::time::sleep;
-    use vigilmon_common::heartbeat::Signal;
+    use vigilmon_common::heartbeat::{HeartbeatDraft, Signal};
+    use vigilmon_common::id::ProjectId;
+    use vigilmon_common::project::{Project, ProjectName};
     use vigilmon_common::uptime::Span;
 
     use super::*;
-    use crate::engine::testkit::{Scene, every};
+    use crate::engine::testkit::{Scene, by, every, token_of};
 
     const TWO_YEARS: Duration = Duration::from_hours(2 * 365 * 24);
 
@@ -141,6 +157,38 @@ mod tests {
         marks
             .iter()
             .any(|mark| mark.from <= time && mark.to.is_some())
+    }
+
+    #[tokio::test]
+    async fn an_untrusted_project_keeps_only_its_newest_closed_incidents_in_the_state() {
+        let scene = Scene::start().await;
+        let project = Project {
+            id: ProjectId::from_bytes([1; 16]),
+            name: ProjectName::parse("acme").unwrap(),
+            trusted: false,
+            ..Project::default_project()
+        };
+        scene.engine.create_project(by(), project).await.unwrap();
+        let total = UNTRUSTED_CLOSED_MAX + 2;
+        for (name, in_state) in [("default", total), ("acme", UNTRUSTED_CLOSED_MAX)] {
+            let engine = scene.engine.in_project(name).unwrap();
+            for _ in 0..total {
+                let draft = HeartbeatDraft {
+                    name: Some("job".to_owned()),
+                    ..every(3600)
+                };
+                let job = engine.create_heartbeat(by(), draft, token_of(name)).await;
+                scene.ping(job.unwrap().id, Signal::Fail).await;
+                scene.settle().await;
+                engine.remove_heartbeat(by(), "job", None).await.unwrap();
+                scene.clock.advance(Duration::from_millis(1));
+            }
+            sweep(&engine.context, false, scene.now()).await.unwrap();
+            assert_eq!(engine.incidents(false).len(), in_state, "{name}");
+            let listed = engine.incidents_behind(None, None, false, total + 1);
+            assert_eq!(listed.await.unwrap().len(), total, "{name}");
+        }
+        scene.stop().await;
     }
 
     #[tokio::test(start_paused = true)]

@@ -23,7 +23,6 @@ use super::{Failure, Fleet, ProjectFleet};
 use crate::engine::directory::Key;
 use crate::engine::owner::ShardMessage;
 use crate::engine::projects::ProjectState;
-use crate::store::Change;
 
 const CODE: ReasonCode = ReasonCode::RegionQuarantined;
 /// Stands for the name of another project's monitor, which the region's owner must not see.
@@ -344,24 +343,20 @@ impl ProjectFleet<'_> {
         named: Vec<Region>,
         now: Time,
     ) -> Result<(), Failure> {
-        let (key, epoch) = (cause.key(), self.context.epoch);
+        let key = cause.key();
         let open = self.system.get(&key).and_then(|log| log.open.as_ref());
         // A change between blind and quarantined needs a new notification.
         if open.is_some_and(|open| open.named != named) {
             self.close_system(&key, now).await?;
         }
-        let incidents = self.system.entry(key.clone()).or_default();
-        if let Some(open) = &mut incidents.open {
+        if let Some(open) = self.system.get_mut(&key).and_then(|log| log.open.as_mut()) {
             if !system::revise(open, cause) {
                 return Ok(());
             }
             let revised = open.clone();
             return self.save_revised(revised).await;
         }
-        let mut opened = *system::open(incidents, cause, epoch, now);
-        opened.named = named;
-        incidents.open = Some(opened.clone());
-        let first = vec![Change::PutGeneration(key, incidents.generation)];
+        let (opened, first) = self.begin_system(cause, now, |opened| opened.named = named);
         self.system_changed(opened, first, now).await
     }
 }

@@ -1,6 +1,8 @@
 //! System incidents: opened and closed by their causes, told by routes that name `system`, else
 //! by every channel.
 
+use std::time::Duration;
+
 use vigilmon_common::fleet::system::{self, Cause, project_key};
 use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{
@@ -18,6 +20,9 @@ use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::events;
 use crate::engine::pending_commit::PendingCommit;
 use crate::store::Change;
+
+/// How long a project other than `default` remembers when a cause's last incident ended.
+const CAUSE_KEPT: Duration = Duration::from_hours(1);
 
 impl ProjectFleet<'_> {
     pub(crate) async fn channel_failing(
@@ -54,14 +59,47 @@ impl ProjectFleet<'_> {
     }
 
     pub(super) async fn open_system(&mut self, cause: Cause, now: Time) -> Result<(), Failure> {
-        let key = cause.key();
-        let incidents = self.fleet.system.entry(key.clone()).or_default();
-        if incidents.open.is_some() {
+        if self.is_open(cause.code, &cause.about) {
             return Ok(());
         }
-        let opened = system::open(incidents, cause, self.fleet.context.epoch, now);
-        let first = vec![Change::PutGeneration(key, incidents.generation)];
-        self.system_changed(*opened, first, now).await
+        let (opened, first) = self.begin_system(cause, now, |_| {});
+        self.system_changed(opened, first, now).await
+    }
+
+    /// Opens a cause's next incident in memory. Pass the result to [`Self::system_changed`].
+    ///
+    /// `default` numbers the incidents of each cause. Every other project has one counter for all its
+    /// causes, because it could otherwise grow the state without limit by renaming a failing channel.
+    pub(super) fn begin_system(
+        &mut self,
+        cause: Cause,
+        now: Time,
+        adjust: impl FnOnce(&mut Incident),
+    ) -> (Incident, Vec<Change>) {
+        let (key, epoch) = (cause.key(), self.context.epoch);
+        let counter = match self.project.id.is_default() {
+            true => key.clone(),
+            false => self.forget_ended_causes(now),
+        };
+        let last = self.system.get(&counter).map_or(0, |log| log.generation);
+        let log = self.fleet.system.entry(key).or_default();
+        log.generation = log.generation.max(last);
+        let mut opened = *system::open(log, cause, epoch, now);
+        adjust(&mut opened);
+        log.open = Some(opened.clone());
+        let generation = log.generation;
+        self.system.entry(counter.clone()).or_default().generation = generation;
+        (opened, vec![Change::PutGeneration(counter, generation)])
+    }
+
+    /// Returns the key of the project's counter, which is the prefix of the keys of its causes.
+    fn forget_ended_causes(&mut self, now: Time) -> String {
+        let counter = format!("{}/", self.project.id);
+        self.system.retain(|key, log| {
+            let is_recent = log.last_ended_at.is_some_and(|at| now.since(at) < CAUSE_KEPT);
+            log.open.is_some() || is_recent || *key == counter || !key.starts_with(&counter)
+        });
+        counter
     }
 
     /// Opens the incident of a cause that grows and shrinks, or has the open one say what is so now,

@@ -7,6 +7,7 @@ use vigilmon_common::id::{AgentId, BootId, SessionId, TokenId};
 use vigilmon_common::monitor::CAPABILITIES;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::outcome::{Outcome, Reason};
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::result::{CheckResult, Phases, Run};
@@ -16,6 +17,7 @@ use super::*;
 use crate::engine::fleet::{self, Failure};
 use crate::engine::testkit::{Scene, by, every, secs, token_of};
 use crate::engine::{Arrival, Handle, SESSION_QUEUE, ToAgent};
+use crate::notify::Channels;
 
 const SHARED: [&str; 3] = ["a", "b", "c"];
 const SESSION: SessionId = SessionId::from_bytes([2; 16]);
@@ -128,6 +130,21 @@ impl World {
             };
             engine.create_monitor(by(), draft).await.unwrap();
         }
+    }
+
+    async fn add_failing_channel(&self, project: &str, name: &str) {
+        let (engine, name) = (self.project(project), Name::parse(name).unwrap());
+        let channel = engine.create_channel(by(), name, ChannelKind::Inbox, None);
+        let (id, error) = (channel.await.unwrap().id, format!("{project} error"));
+        Channels::failing(&self.scene.engine, id, Some(error)).await;
+        self.tick().await;
+    }
+
+    async fn repair_channel(&self, project: &str, name: &str) {
+        let engine = self.project(project);
+        let id = engine.directory().read().channel(name).unwrap().id;
+        Channels::failing(&self.scene.engine, id, None).await;
+        self.tick().await;
     }
 
     async fn tick(&self) {
@@ -434,4 +451,36 @@ async fn each_project_lists_its_own_heartbeats_after_a_coordinator_downtime() {
         assert!(open[0].ends_with(&format!("[{project}-job]")), "{open:?}");
     }
     assert_eq!(world.open("team"), NONE);
+}
+
+#[tokio::test]
+async fn failing_channels_with_the_same_name_have_separate_incidents() {
+    let world = World::start().await;
+    for project in ["default", "acme", "team"] {
+        world.add_failing_channel(project, "ops").await;
+    }
+    let world = world.restart().await;
+    world.repair_channel("acme", "ops").await;
+    assert_eq!(world.open("acme"), NONE);
+    for project in ["default", "team"] {
+        let expected = format!("channel ops is failing: {project} error []");
+        assert_eq!(world.open(project), [expected]);
+    }
+}
+
+#[tokio::test]
+async fn a_project_stores_one_counter_and_never_reuses_an_incident_id() {
+    let mut world = World::start().await;
+    for name in ["one", "two"] {
+        world.add_failing_channel("acme", name).await;
+        world.repair_channel("acme", name).await;
+        world = world.restart().await;
+    }
+    let acme = world.project("acme");
+    let id = acme.directory().read().channel("one").unwrap().id;
+    Channels::failing(&acme, id, Some("again".to_owned())).await;
+    world.tick().await;
+    assert_eq!(acme.incidents(false).len(), 3);
+    let stored = world.scene.stores.state.load().await.unwrap();
+    assert_eq!(Vec::from_iter(stored.generations.into_values()), [3]);
 }

@@ -20,7 +20,6 @@ use super::{Views, take_views};
 use crate::engine::fleet::health::ProjectHealth;
 use crate::engine::fleet::{Failure, Fleet, ProjectFleet};
 use crate::engine::projects::ProjectState;
-use crate::store::Change;
 
 /// The maximum number of incidents opened at a time. Each is a commit that delays the fleet owner's
 /// other work. The remaining monitors are reported with the next group.
@@ -207,18 +206,15 @@ impl ProjectFleet<'_> {
                 project: self.project.id,
                 ..outages::cause(self.unused_outage_name(), batch, with_agents, now)
             };
-            let key = cause.key();
-            let log = self.fleet.system.entry(key.clone()).or_default();
-            let mut incident = *system::open(log, cause, self.fleet.context.epoch, now);
-            incident.severity = *severity;
             let recipient = |channel: &ChannelId| NotifiedChannel {
                 channel: *channel,
                 events: Vec::new(),
                 opened: false,
             };
-            incident.told = channels.iter().map(recipient).collect();
-            log.open = Some(incident.clone());
-            let first = vec![Change::PutGeneration(key, log.generation)];
+            let (incident, first) = self.begin_system(cause, now, |incident| {
+                incident.severity = *severity;
+                incident.told = channels.iter().map(recipient).collect();
+            });
             let active = self
                 .health()
                 .unjudged
