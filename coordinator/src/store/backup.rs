@@ -19,9 +19,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use sha2::{Digest, Sha256};
-use vigilmon_common::fleet::system;
 use vigilmon_common::id::Epoch;
-use vigilmon_common::outcome::ReasonCode::OwnDowntime;
 use vigilmon_common::time::Time;
 use vigilmon_proto::store::v1 as pb;
 
@@ -233,8 +231,7 @@ impl Backup {
         for (name, bytes) in keys {
             write_key(&data.path().join(name), bytes).map_err(|e| disk(e.into()))?;
         }
-        let told_until = system::last_recovery(self.state.incidents.values(), OwnDowntime);
-        let writes = state::restored(self.entries, epoch, self.heard, told_until);
+        let writes = state::restored(self.entries, epoch, self.heard, &self.state);
         make(&data.state(), |at| sled_state::create_of(at, writes)).map_err(disk)
     }
 }

@@ -9,9 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use vigilmon_common::fleet::system;
 use vigilmon_common::id::Epoch;
-use vigilmon_common::outcome::ReasonCode::OwnDowntime;
 
 use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
@@ -153,8 +151,7 @@ pub async fn open_allowing_missing_history(
     let entries = store.export().await.map_err(failed)?;
     store.close().await.map_err(failed)?;
     drop(store);
-    let reported_until = system::last_recovery(state.incidents.values(), OwnDowntime);
-    let writes = restored(entries, fresh, None, reported_until).into_iter();
+    let writes = restored(entries, fresh, None, &state).into_iter();
     let records = writes.filter_map(|(key, value)| Some((key, value?)));
     replace(&at, records.collect()).map_err(|cause| refused(data, "state", &at, &cause))?;
     tracing::warn!(

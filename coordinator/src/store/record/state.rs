@@ -4,11 +4,14 @@
 //! range. What belongs to no monitor is in the shard of the fleet. Engines write what
 //! [`Writes::of`] makes and give back what they hold to [`read`].
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vigilmon_common::account::{AccountChange, Email};
+use vigilmon_common::fleet::system;
 use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
+use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::time::Time;
 
@@ -328,13 +331,14 @@ const HEARTBEATS_BEHIND_MAX: Duration = Duration::from_secs(120);
 
 /// What makes a new tree the same store in a new life: its history is empty, so that results and
 /// pings are numbered from 1 again. Pings that went with it, those after `heard`, are as good as not
-/// heard. Our own downtime was told, and was over, up to `told_until`.
+/// heard. `state` is what the entries contain.
 pub(in crate::store) fn restored(
     entries: Vec<Entry>,
     epoch: Epoch,
     heard: Option<Time>,
-    told_until: Option<Time>,
+    state: &State,
 ) -> Vec<Write> {
+    let recoveries = downtime_recoveries(state);
     let mark = |name| (fleet(Table::Mark, name), Some(number(0)));
     let anew = [first_write(epoch), mark(APPLIED), mark(PINGED)];
     let alive = fleet(Table::Mark, ALIVE);
@@ -343,6 +347,7 @@ pub(in crate::store) fn restored(
         .filter(|(key, _)| !is_pending(key) && anew.iter().all(|(new, _)| new != key));
     let kept = kept.map(|(key, value)| match key.get(5) {
         Some(&table) if table == Table::HeartbeatDurable as u8 => {
+            let told_until = recoveries.get(&key[6..]).copied();
             let anew = heartbeat::without_pings(&value, told_until).unwrap_or(value);
             (key, Some(anew))
         }
@@ -355,6 +360,20 @@ pub(in crate::store) fn restored(
     let mut writes: Vec<Write> = kept.collect();
     writes.extend(anew.clone());
     writes
+}
+
+/// By heartbeat ID, when the last `own_downtime` incident of the heartbeat's project recovered.
+fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
+    let code = ReasonCode::OwnDowntime;
+    let mut by_project: BTreeMap<ProjectId, Vec<_>> = BTreeMap::new();
+    for incident in state.incidents.values().filter(|it| it.reason.code == code) {
+        by_project.entry(incident.project()).or_default().push(incident);
+    }
+    let recoveries = state.heartbeats.iter().filter_map(|(id, heartbeat)| {
+        let incidents = by_project.get(&heartbeat.project)?.iter().copied();
+        Some((id.as_bytes().as_slice(), system::last_recovery(incidents, code)?))
+    });
+    recoveries.collect()
 }
 
 /// An alive mark from before all that a backup may not have of heartbeats.

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use vigilmon_common::fleet::system::{self, Cause};
-use vigilmon_common::id::Epoch;
-use vigilmon_common::incident::{IncidentLog, Resolution};
+use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::incident::{IncidentLog, Resolution, Subject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -138,7 +138,7 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
         summary: "no ping could be heard".to_owned(),
         affected: vec!["nightly".to_owned()],
         since: miss.downtime.from,
-        project: Default::default(),
+        project: samples::heartbeat(2).project,
     };
     let open = *system::open(
         &mut IncidentLog::default(),
@@ -150,8 +150,13 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
     let ended = miss.downtime.to + SECOND;
     over.end(Resolution::Recovered, ended, ended);
     by_hand.end(Resolution::Forced, ended, ended);
+    let mut foreign = over.clone();
+    if let Subject::System(facts) = &mut foreign.subject {
+        facts.project = ProjectId::from_bytes([77; 16]);
+    }
     for (name, incident, expected) in [
         ("open", open, Some(miss)),
+        ("over in another project", foreign, Some(miss)),
         ("over", over, None),
         ("by hand", by_hand, Some(miss)),
     ] {
