@@ -158,7 +158,7 @@ pub trait HistoryStore: Send + Sync {
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError>;
 
     /// A project's incidents that left the state, of one monitor or of all, decided before `before`,
-    /// newest first.
+    /// newest first. Unless overridden, only `default` has any.
     ///
     /// # Errors
     /// The store failed.
@@ -168,7 +168,12 @@ pub trait HistoryStore: Send + Sync {
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
-    ) -> Result<Vec<Incident>, StoreError>;
+    ) -> Result<Vec<Incident>, StoreError> {
+        match project.is_default() {
+            true => self.incidents(monitor, before, limit).await,
+            false => Ok(Vec::new()),
+        }
+    }
 
     /// [`Self::incidents_in`] the `default` project.
     ///
@@ -179,12 +184,10 @@ pub trait HistoryStore: Send + Sync {
         monitor: Option<MonitorId>,
         before: Time,
         limit: usize,
-    ) -> Result<Vec<Incident>, StoreError> {
-        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit)
-            .await
-    }
+    ) -> Result<Vec<Incident>, StoreError>;
 
     /// A project's audit entries before a position, newest first.
+    /// Unless overridden, only `default` has any.
     ///
     /// # Errors
     /// The store failed.
@@ -193,7 +196,12 @@ pub trait HistoryStore: Send + Sync {
         project: ProjectId,
         before: (Time, PendingId),
         limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError>;
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        match project.is_default() {
+            true => self.audit(before, limit).await,
+            false => Ok(Vec::new()),
+        }
+    }
 
     /// [`Self::audit_in`] the `default` project.
     ///
@@ -203,9 +211,7 @@ pub trait HistoryStore: Send + Sync {
         &self,
         before: (Time, PendingId),
         limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.audit_in(ProjectId::DEFAULT, before, limit).await
-    }
+    ) -> Result<Vec<AuditEntry>, StoreError>;
 
     /// Deliveries of a channel that come before `before`, newest first.
     ///
@@ -235,19 +241,22 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError>;
 
-    /// The cursor of a project's newest expired event.
+    /// The cursor of a project's newest expired event. Unless overridden, only `default` has any.
     ///
     /// # Errors
     /// The store failed.
-    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError>;
+    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
+        match project.is_default() {
+            true => self.events_dropped().await,
+            false => Ok(PendingId::START),
+        }
+    }
 
     /// [`Self::events_dropped_in`] the `default` project.
     ///
     /// # Errors
     /// The store failed.
-    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
-        self.events_dropped_in(ProjectId::DEFAULT).await
-    }
+    async fn events_dropped(&self) -> Result<PendingId, StoreError>;
 
     /// Stores a group of pings, in the order of their numbers, which all are above
     /// [`Self::last_ping`]; drops the bodies of the pings named. Durable when it returns: in the

@@ -259,6 +259,15 @@ impl HistoryStore for DiskHistory {
         self.run(move |tables| read::results(tables, &query)).await
     }
 
+    async fn incidents(
+        &self,
+        monitor: Option<MonitorId>,
+        before: Time,
+        limit: usize,
+    ) -> Result<Vec<Incident>, StoreError> {
+        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit).await
+    }
+
     async fn incidents_in(
         &self,
         project: ProjectId,
@@ -268,6 +277,14 @@ impl HistoryStore for DiskHistory {
     ) -> Result<Vec<Incident>, StoreError> {
         self.run(move |tables| read::incidents(tables, project, monitor, before, limit))
             .await
+    }
+
+    async fn audit(
+        &self,
+        before: (Time, PendingId),
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        self.audit_in(ProjectId::DEFAULT, before, limit).await
     }
 
     async fn audit_in(
@@ -303,6 +320,10 @@ impl HistoryStore for DiskHistory {
     async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError> {
         self.run(move |tables| events::after(tables, after, limit))
             .await
+    }
+
+    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
+        self.events_dropped_in(ProjectId::DEFAULT).await
     }
 
     async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {

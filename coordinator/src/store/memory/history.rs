@@ -116,6 +116,15 @@ impl HistoryStore for MemoryHistory {
         Ok(query.select(found.cloned().collect()))
     }
 
+    async fn incidents(
+        &self,
+        monitor: Option<MonitorId>,
+        before: Time,
+        limit: usize,
+    ) -> Result<Vec<Incident>, StoreError> {
+        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit).await
+    }
+
     async fn incidents_in(
         &self,
         project: ProjectId,
@@ -133,6 +142,14 @@ impl HistoryStore for MemoryHistory {
         let earlier = inner.incidents.values().rev();
         let earlier = earlier.filter(|i| i.decided_at < before && i.project() == project);
         Ok(earlier.filter(is_wanted).take(limit).cloned().collect())
+    }
+
+    async fn audit(
+        &self,
+        before: (Time, PendingId),
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        self.audit_in(ProjectId::DEFAULT, before, limit).await
     }
 
     async fn audit_in(
@@ -188,6 +205,10 @@ impl HistoryStore for MemoryHistory {
             .events
             .range((Bound::Excluded(after), Bound::Unbounded));
         Ok(later.take(limit).map(|(_, e)| e.clone()).collect())
+    }
+
+    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
+        self.events_dropped_in(ProjectId::DEFAULT).await
     }
 
     async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
