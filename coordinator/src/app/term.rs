@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::Constants;
 use vigilmon_common::heartbeat::BODIES_TOTAL_MAX;
+use vigilmon_common::name::Region;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
@@ -96,12 +97,27 @@ impl Term {
             ..Constants::default()
         };
         let engine = engine::start_with(engine, constants, &self.core).await?;
-        for region in &options.regions {
+        // Any project can take a free region ID, which must not prevent a start or a failover.
+        let is_available = |region: &Region| {
+            let is_foreign = engine.is_foreign_region(region);
+            if is_foreign {
+                tracing::warn!(
+                    %region,
+                    "ignoring a configured region that belongs to another project; choose another ID"
+                );
+            }
+            !is_foreign
+        };
+        for region in options.regions.iter().filter(|it| is_available(it)) {
             engine
                 .add_region(Actor::coordinator(), region.clone())
                 .await?;
         }
-        for (region, name) in &options.display_names {
+        for (region, name) in options
+            .display_names
+            .iter()
+            .filter(|it| is_available(&it.0))
+        {
             engine
                 .update_region(Actor::coordinator(), region.clone(), Some(name.clone()))
                 .await?;

@@ -377,7 +377,10 @@ mod tests {
         let events = Events::new(CommitNo(0));
         let mut open = Vec::new();
         for (project, total) in [
-            (ProjectId::from_bytes([7; 16]), WATCHERS_MAX - WATCHERS_RESERVED),
+            (
+                ProjectId::from_bytes([7; 16]),
+                WATCHERS_MAX - WATCHERS_RESERVED,
+            ),
             (ProjectId::DEFAULT, WATCHERS_MAX),
         ] {
             while let Ok(watcher) = Watcher::from(&events, &stores, project, None).await {

@@ -168,6 +168,7 @@ fn only_the_owner_manages_a_region_and_only_default_shares_regions() {
     // `doctor` reports the denial as its only finding.
     let doctor = acme.run(&["doctor"]);
     assert!(doctor.out.starts_with("fail  connection"), "{doctor:#?}");
+    assert_eq!(doctor.code, DENIED);
     assert_eq!(metrics(&up, &token).0, 403);
 }
 

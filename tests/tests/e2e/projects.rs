@@ -13,6 +13,7 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::slack::Slack;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{PASSWORD, Visitor};
 use vigilmon_tests::{programs, wait};
 
 use crate::backups::restore;
@@ -442,6 +443,46 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
         actions.contains(&"project.remove".to_owned()),
         "{actions:?}"
     );
+}
+
+#[test]
+fn removal_ends_memberships_and_invitations_but_keeps_accounts() {
+    let mut up = Up::start(&options());
+    let cli = up.cli();
+    ok(&cli, "project add acme --trusted");
+    let invite = |email: &str| {
+        let line = format!("--project acme member invite {email} --role admin");
+        text(&json(&cli, &line)["url"]).to_owned()
+    };
+    let member = Visitor::join(&up, &invite("dev@example.com"));
+    let invitation = invite("ops@example.com");
+    let invitation = &invitation[invitation.find("/account/join/").unwrap()..];
+    member.get("/projects/acme/heartbeats").expect(200);
+
+    assert!(fails(&cli, "project remove acme", 1).contains("2 members"));
+    ok(&cli, "project remove acme --force");
+    ok(&cli, "project add acme --trusted");
+    for restart in [false, true] {
+        if restart {
+            up.start_again(&options());
+        }
+        assert_eq!(json(&up.cli(), "--project acme member list"), json!([]));
+        member.get("/account").expect(200);
+        assert_ne!(member.get("/projects/acme/heartbeats").status, 200);
+        let joined = Visitor::new(&up).post(invitation, &[("password", PASSWORD)]);
+        assert_ne!(joined.status, 303);
+    }
+}
+
+#[test]
+fn a_configured_region_of_another_project_does_not_prevent_the_start() {
+    let mut up = Up::start(&options());
+    let acme = Tenant::create(&up, "acme");
+    ok(&acme.cli, "region add lab");
+    up.start_again(&options().args(&["--regions", "lab,edge"]));
+    assert_eq!(Tenant::operator(&up).column("/regions", "id"), ["edge"]);
+    assert_eq!(acme.column("/regions", "id"), ["edge", "lab"]);
+    assert!(up.process().log().contains("belongs to another project"));
 }
 
 #[test]

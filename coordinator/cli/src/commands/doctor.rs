@@ -37,34 +37,50 @@ impl Line {
     }
 }
 
-/// Looks at everything; exit code 1 when something does not work.
+/// Exits with 1 if a check fails, and with 5 if the caller is not an operator.
 pub(crate) async fn run(flags: &ContextFlags, format: Format) -> u8 {
     let mut lines = Vec::new();
-    look(flags, &mut lines).await;
+    let is_denied = look(flags, &mut lines).await.is_err();
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &lines.iter().map(to_json).collect::<Value>());
         }
         Format::Table => output::lines(&lines.iter().flat_map(said).collect::<Vec<_>>()),
     }
+    if is_denied {
+        return exit::DENIED;
+    }
     let failed = lines.iter().any(|line| line.level == "fail");
     if failed { exit::FAILED } else { exit::DONE }
 }
 
-async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) {
+/// The token is valid, but its role or project does not allow the checks.
+struct Denied;
+
+async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied> {
     let context = match flags.resolve() {
         Ok(context) => context,
-        Err(failure) => return lines.push(Line::failed("context", &failure)),
+        Err(failure) => {
+            lines.push(Line::failed("context", &failure));
+            return Ok(());
+        }
     };
     let client = match Client::connect(&context).await {
         Ok(client) => client,
-        Err(failure) => return lines.push(Line::failed("connection", &failure)),
+        Err(failure) => {
+            lines.push(Line::failed("connection", &failure));
+            return Ok(());
+        }
     };
     let asked_at = format::now();
     let answer = client.admin().diagnose(v1::DiagnoseRequest {}).await;
     let answer = match answer {
         Ok(answer) => answer.into_inner(),
-        Err(status) => return lines.push(Line::failed("connection", &Failure::from(status))),
+        Err(status) => {
+            let is_denied = status.code() == tonic::Code::PermissionDenied;
+            lines.push(Line::failed("connection", &Failure::from(status)));
+            return if is_denied { Err(Denied) } else { Ok(()) };
+        }
     };
     let answered_at = format::now();
     let text = format!("{} (TLS, admin token)", context.endpoint);
@@ -74,6 +90,7 @@ async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) {
         lines.push(clocks(theirs, asked_at, answered_at));
     }
     lines.extend(answer.findings.into_iter().map(found));
+    Ok(())
 }
 
 fn versions(theirs: &str) -> Line {

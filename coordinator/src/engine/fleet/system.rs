@@ -96,7 +96,9 @@ impl ProjectFleet<'_> {
     fn forget_ended_causes(&mut self, now: Time) -> String {
         let counter = format!("{}/", self.project.id);
         self.system.retain(|key, log| {
-            let is_recent = log.last_ended_at.is_some_and(|at| now.since(at) < CAUSE_KEPT);
+            let is_recent = log
+                .last_ended_at
+                .is_some_and(|at| now.since(at) < CAUSE_KEPT);
             log.open.is_some() || is_recent || *key == counter || !key.starts_with(&counter)
         });
         counter

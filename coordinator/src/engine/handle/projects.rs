@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 
@@ -82,6 +83,12 @@ impl Handle {
     pub(crate) fn all_projects(&self) -> Vec<Arc<Project>> {
         let all = self.context.projects.all();
         all.iter().map(|project| project.settings()).collect()
+    }
+
+    /// Whether another project owns the region.
+    pub(crate) fn is_foreign_region(&self, region: &Region) -> bool {
+        let owner = self.context.projects.region_owner(region);
+        owner.is_some_and(|owner| owner != self.project.id)
     }
 
     pub(crate) fn is_removed(&self) -> bool {

@@ -265,7 +265,8 @@ impl HistoryStore for DiskHistory {
         before: Time,
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
-        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit).await
+        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit)
+            .await
     }
 
     async fn incidents_in(

@@ -367,11 +367,17 @@ fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
     let code = ReasonCode::OwnDowntime;
     let mut by_project: BTreeMap<ProjectId, Vec<_>> = BTreeMap::new();
     for incident in state.incidents.values().filter(|it| it.reason.code == code) {
-        by_project.entry(incident.project()).or_default().push(incident);
+        by_project
+            .entry(incident.project())
+            .or_default()
+            .push(incident);
     }
     let recoveries = state.heartbeats.iter().filter_map(|(id, heartbeat)| {
         let incidents = by_project.get(&heartbeat.project)?.iter().copied();
-        Some((id.as_bytes().as_slice(), system::last_recovery(incidents, code)?))
+        Some((
+            id.as_bytes().as_slice(),
+            system::last_recovery(incidents, code)?,
+        ))
     });
     recoveries.collect()
 }
