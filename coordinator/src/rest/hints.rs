@@ -24,6 +24,7 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("run `vigilmon heartbeat key --rotate`", "use `POST /api/v1/ping-key/rotate`"),
     ("run `vigilmon heartbeat rotate`", "use `POST /api/v1/heartbeats/{ref}/rotate`"),
     ("run `vigilmon incident show`", "use `GET /api/v1/incidents/{ref}`"),
+    ("`vigilmon member invite`", "`POST /api/v1/members`"),
     ("`vigilmon token add --role admin`", "`POST /api/v1/tokens`"),
     ("`vigilmon token list`", "`GET /api/v1/tokens`"),
     ("`incident ack`", "`POST /api/v1/incidents/{ref}/acknowledge`"),

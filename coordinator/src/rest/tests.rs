@@ -150,7 +150,10 @@ fn hints_match_their_sources_and_leave_no_cli_syntax() {
             .for_each(|it| read_sources(&root.join(it), &mut code));
         code
     };
-    let all = read("common/src proto/src/convert coordinator/src/api coordinator/src/engine");
+    let all = read(
+        "common/src proto/src/convert coordinator/src/api coordinator/src/engine \
+         coordinator/src/channels.rs",
+    );
     for (cli, _) in hints::ENDINGS.iter().chain(hints::PHRASES) {
         assert!(all.contains(cli), "no error contains {cli:?}");
     }

@@ -19,8 +19,8 @@ pub(crate) enum UserCommand {
     List,
     /// Reset an account and print a link that sets a new password
     ///
-    /// Clears the password, two-factor authentication and the single sign-on link, and ends all
-    /// sessions. The link is valid for one hour and is not emailed.
+    /// Clears the password, two-factor authentication and the single sign-on identity, and ends
+    /// all sessions. The link is valid for one hour and is not emailed.
     Reset(Address),
     /// Delete an account and remove it from all projects
     Remove(Address),
