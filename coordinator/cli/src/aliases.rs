@@ -3,8 +3,10 @@
 use clap::Command;
 
 /// Each command name, with its aliases.
-const ALIASES: [(&str, &[&str]); 6] = [
+const ALIASES: [(&str, &[&str]); 8] = [
     ("add", &["create"]),
+    ("invite", &["add", "create"]),
+    ("set", &["edit"]),
     ("list", &["ls"]),
     ("show", &["get"]),
     ("sign-in", &["login"]),
@@ -36,6 +38,11 @@ mod tests {
             ("monitor create a --tcp db:1", "monitor add a --tcp db:1"),
             ("monitor get a", "monitor show a"),
             ("login", "sign-in"),
+            ("member add a --role admin", "member invite a --role admin"),
+            (
+                "project edit a --max-emails 1",
+                "project set a --max-mails 1",
+            ),
             ("monitor ls", "monitor list"),
             ("channel delete ops", "channel remove ops"),
             ("heartbeat rm job", "heartbeat remove job"),

@@ -18,7 +18,7 @@ mod selected_project;
 
 pub(crate) use csv::csv;
 pub(crate) use fit::{GAP, columns, cut};
-pub(crate) use selected_project::select_project;
+pub(crate) use selected_project::{select_project, with_selected_project};
 
 /// How data is printed.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -148,7 +148,7 @@ fn hint(text: &str) {
 
 /// Prints to stderr: as [`sentence`], behind a head. Tokens are masked.
 fn complain(head: &str, text: &str) {
-    let text = selected_project::add_to_commands(text);
+    let text = with_selected_project(text);
     for line in readable(head, &mask_tokens(&text), terminal_width(std::io::stderr())) {
         eprintln!("{line}");
     }

@@ -272,11 +272,12 @@ impl Viewer {
         if self.has_role(required) {
             return Ok(());
         }
+        let needs_operator = required == RequiredRole::Operator && self.role() == Role::Admin;
         let (default, hint) = match required {
             RequiredRole::Viewer => ("read", "use a token with the admin, editor or viewer role"),
             RequiredRole::Editor => ("make changes", "use a token with the admin or editor role"),
-            RequiredRole::Operator if self.role() == Role::Admin => (
-                "manage the installation from this project",
+            RequiredRole::Operator if needs_operator => (
+                "manage the installation",
                 "use an admin token of the `default` project",
             ),
             RequiredRole::Admin | RequiredRole::Operator => (
@@ -290,7 +291,10 @@ impl Viewer {
             None => "ask an admin of the project to change your role",
         };
         let (role, action) = (self.role().as_str(), action.unwrap_or(default));
-        let message = format!("permission denied: the {role} role cannot {action}");
+        let message = match needs_operator {
+            true => format!("permission denied: only operators can {action}"),
+            false => format!("permission denied: the {role} role cannot {action}"),
+        };
         Err(ApiError::Denied { message, hint })
     }
 

@@ -4,7 +4,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
-use vigilmon_tests::command_line::{add_project, fails, json, ok};
+use vigilmon_tests::command_line::{add_project, fails, json, ok, words};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::process::{Plan, Process};
@@ -128,7 +128,11 @@ fn operators_manage_projects_and_others_see_only_their_own() {
             "not a valid project name",
         ),
         ("project set beta", 2, "--plan"),
-        ("project set beta --plan gold", 2, "unlimited"),
+        (
+            "project set beta --plan gold",
+            2,
+            "use free, paid or unlimited",
+        ),
         ("project set beta --max-monitors -1", 2, "whole number"),
         (
             "project set beta --trusted --untrusted",
@@ -158,6 +162,26 @@ fn operators_manage_projects_and_others_see_only_their_own() {
     }
     assert_eq!(json(cli, "project show beta"), expected);
     assert!(ok(cli, "project ls").contains("1 of 100"));
+    assert_eq!(json(cli, "--project beta project show"), expected);
+    assert!(ok(cli, "project show").contains("API tokens"));
+    for (flags, confirmed, noted) in [
+        (
+            "--max-monitors 0",
+            "untrusted): monitor limit 0\n",
+            "over its limit for monitors (1 of 0)",
+        ),
+        (
+            "--plan paid",
+            "interval 2m, daily email limit 1000",
+            "`vigilmon project set beta --max-monitors ''`",
+        ),
+    ] {
+        let done = cli.run(&words(&format!("project edit beta {flags}")));
+        assert!(
+            done.out.contains(confirmed) && done.err.contains(noted),
+            "{done:#?}"
+        );
+    }
 
     let acme = Tenant::create(&up, "acme");
     assert_eq!(
@@ -170,6 +194,9 @@ fn operators_manage_projects_and_others_see_only_their_own() {
     );
     assert_eq!(acme.column("/projects", "name"), ["acme"]);
     assert_eq!(json(&acme.cli, "project get acme")["trusted"], true);
+    assert_eq!(json(&acme.cli, "project show")["name"], "acme");
+    assert_eq!(json(cli, "project show")["name"], "default");
+    assert!(fails(&acme.cli, "user list", 5).contains("only operators can"));
     let viewer = Tenant::with_token(&up, operator.rest.with_role("viewer").token());
     assert_eq!(viewer.column("/projects", "name"), ["default"]);
     fails(&viewer.cli, "--project acme heartbeat list", 5);

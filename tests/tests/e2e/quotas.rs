@@ -342,6 +342,7 @@ fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
     acme.ok("channel test two");
     acme.rejects("channel test two", "1 left of its limit of 3 emails");
     acme.ok("channel test one");
+    acme.rejects("channel test one", "hint: wait until 00:00 UTC");
 
     acme.up.start_again(&options);
     let job = acme.cli.json(&words("heartbeat add job --every 1h"));

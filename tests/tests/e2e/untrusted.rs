@@ -157,7 +157,9 @@ fn channels_reach_only_public_addresses_and_members() {
     acme.fails(&hook("bad", &by_name), 1, PUBLIC_ONLY);
     acme.fails(&format!("channel add bad --ntfy {url}"), 1, PUBLIC_ONLY);
     acme.fails(&templated, 1, "cannot use templates");
-    acme.ok("member invite ann@example.com --role viewer");
+    acme.ok("member add ann@example.com --role editor");
+    let changed = acme.run("member set ann@example.com --role viewer").out;
+    assert!(changed.contains("the invitation for ann@"), "{changed}");
     acme.fails(email, 1, "`Ann@example.com` is not a member");
     let channels = format!(
         "[{{name: a, webhook: {{url: '{url}'}}}}, {{name: b, email: {{to: [bob@example.com]}}}}]"
@@ -184,7 +186,16 @@ fn channels_reach_only_public_addresses_and_members() {
     acme.ok("channel test literal");
     acme.ok("channel test named");
 
-    acme.set("--untrusted");
+    let warned = acme
+        .up
+        .cli()
+        .run(&words("project set acme --untrusted"))
+        .err;
+    assert!(
+        warned.contains("`vigilmon --project acme channel list`"),
+        "{warned}"
+    );
+    assert!(!warned.contains("monitor list"), "{warned}");
     acme.fails("channel test literal", 1, PUBLIC_ONLY);
     acme.fails(
         "channel test named",
@@ -194,7 +205,24 @@ fn channels_reach_only_public_addresses_and_members() {
     acme.fails("channel test templated", 1, "cannot use templates");
     assert_eq!(receiver.attempts("hook").len(), 2);
     acme.ok("channel test team");
-    acme.ok("member remove ann@example.com");
+    acme.set("--trusted");
+    acme.ok("channel add pair --email ann@example.com,eve@example.com");
+    acme.set("--untrusted");
+    acme.ok("member invite eve@example.com --role viewer");
+    let warned = acme.run("member remove eve@example.com").err;
+    assert!(
+        warned.contains("`pair` lists eve@example.com and skips"),
+        "{warned}"
+    );
+    assert!(!warned.contains("`ann`"), "{warned}");
+    let warned = acme.run("--project acme member remove ANN@example.com").err;
+    for expected in [
+        "`ann` lists ann@example.com and cannot deliver",
+        "`team` lists ann@example.com and cannot deliver",
+        "`vigilmon --project acme apply`",
+    ] {
+        assert!(warned.contains(expected), "{warned}");
+    }
     acme.fails("channel test team", 1, "no recipient is a member");
     assert_eq!(mail.subjects_to("Ann@example.com").len(), 1);
     assert_eq!(mail.subjects_to("bob@example.com"), [""; 0]);

@@ -87,6 +87,7 @@ pub(crate) async fn run(
                 Format::Json | Format::Yaml => output::data(format, &to_json(&channel)),
                 Format::Table => {
                     let reached = reach::of(&channel, client).await?;
+                    let reached = output::with_selected_project(&reached);
                     output::lines(&lines(&channel, &reached));
                 }
             }
@@ -132,9 +133,10 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
     };
     let answer = client.channels().test(request).await?.into_inner();
     if !answer.delivered {
-        // The detail of a connection failure ends with its remedy.
+        // The detail of a connection failure or an exceeded email limit ends with its remedy.
         let (cause, hint) = match answer.detail.split_once("; ") {
             Some((cause, remedy)) if cause.starts_with("cannot connect") => (cause, remedy),
+            Some((cause, remedy)) if remedy.starts_with("wait until") => (cause, remedy),
             _ => (
                 answer.detail.as_str(),
                 "test notifications are not retried; fix the channel and test it again",
@@ -199,7 +201,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     Ok(exit::DONE)
 }
 
-async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
+pub(super) async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
     pages::all(async |page_token| {
         let request = v1::ListChannelsRequest {
             project: client.project.clone(),

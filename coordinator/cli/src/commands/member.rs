@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use vigilmon_common::account::Email;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -75,7 +76,13 @@ async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Re
                 role: v1::Role::from(args.role).into(),
             };
             let member = client.members().update_member(request).await?.into_inner();
-            let text = format!("{} now has the {} role", member.email, role(member.role()));
+            let (email, granted) = (&member.email, role(member.role()));
+            let text = match member.state() {
+                v1::MemberState::Invited => {
+                    format!("the invitation for {email} now grants the {granted} role")
+                }
+                _ => format!("{email} now has the {granted} role"),
+            };
             Ok(done(format, &text, &to_json(&member)))
         }
         MemberCommand::Remove(Address { email }) => {
@@ -84,7 +91,10 @@ async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Re
                 email: email.clone(),
             };
             client.members().delete_member(request).await?;
-            Ok(removed(email, format))
+            let code = removed(email, format);
+            // The member is already removed, so a failure here must not fail the command.
+            let _ = warn_of_channels(email, client).await;
+            Ok(code)
         }
     }
 }
@@ -111,8 +121,46 @@ async fn invite(args: &RoleArgs, client: &Client, format: Format) -> Result<u8, 
     Ok(exit::DONE)
 }
 
-async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
-    let members = pages::all(async |page_token| {
+/// Warns about each channel that lists a removed member, whom an untrusted project cannot email.
+async fn warn_of_channels(email: &str, client: &Client) -> Result<(), Failure> {
+    let Ok(email) = Email::parse(email) else {
+        return Ok(());
+    };
+    if super::project::current(client).await?.trusted {
+        return Ok(());
+    }
+    let mut members = all(client).await?;
+    members.retain(|member| member.state() == v1::MemberState::Active);
+    let is_member = |to: &Email| members.iter().any(|member| member.email == to.as_str());
+    let mut is_listed = false;
+    for channel in super::channel::all(client).await? {
+        let Some(v1::channel::Kind::Email(v1::EmailChannel { to })) = &channel.kind else {
+            continue;
+        };
+        let recipients: Vec<Email> = to.iter().filter_map(|it| Email::parse(it).ok()).collect();
+        if recipients.contains(&email) {
+            is_listed = true;
+            let effect = match recipients.iter().any(is_member) {
+                true => "skips that recipient",
+                false => "cannot deliver notifications",
+            };
+            let name = &channel.name;
+            output::note(&format!(
+                "warning: channel `{name}` lists {email} and {effect}"
+            ));
+        }
+    }
+    if is_listed {
+        output::note(
+            "hint: an untrusted project can email only its members; change the recipients in the \
+             dashboard or with `vigilmon apply`",
+        );
+    }
+    Ok(())
+}
+
+async fn all(client: &Client) -> Result<Vec<v1::Member>, Failure> {
+    pages::all(async |page_token| {
         let request = v1::ListMembersRequest {
             project: client.project.clone(),
             page_size: pages::size(usize::MAX),
@@ -121,7 +169,11 @@ async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
         let page = client.members().list_members(request).await?.into_inner();
         Ok((page.members, page.next_page_token))
     })
-    .await?;
+    .await
+}
+
+async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
+    let members = all(client).await?;
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &members.iter().map(to_json).collect::<Value>());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::duration;
-use vigilmon_common::project::Plan;
+use vigilmon_common::project::{DEFAULT_PROJECT, Plan};
 use vigilmon_proto::v1;
 
 use super::done;
@@ -32,7 +32,7 @@ pub(crate) enum ProjectCommand {
     /// List the projects that you can access
     List,
     /// Show the limits and usage of a project
-    Show(Named),
+    Show(ShowArgs),
     /// Remove a project (operators only)
     Remove(RemoveArgs),
 }
@@ -62,7 +62,7 @@ pub(crate) struct SetArgs {
 #[derive(Args, Debug)]
 struct Settings {
     /// Plan that determines the limits [default for new projects: unlimited]
-    #[arg(long, value_name = "free|paid|unlimited")]
+    #[arg(long, value_name = "free|paid|unlimited", value_parser = parse_plan)]
     plan: Option<Plan>,
     /// Maximum number of monitors and heartbeats. Use '' for the plan's limit
     #[arg(long, value_name = "N", value_parser = Limit::count, allow_negative_numbers = true)]
@@ -71,7 +71,13 @@ struct Settings {
     #[arg(long, value_name = "DURATION", value_parser = Limit::seconds)]
     min_every: Option<Limit>,
     /// Maximum number of emails per day. Use '' for the plan's limit
-    #[arg(long, value_name = "N", value_parser = Limit::count, allow_negative_numbers = true)]
+    #[arg(
+        long,
+        visible_alias = "max-emails",
+        value_name = "N",
+        value_parser = Limit::count,
+        allow_negative_numbers = true
+    )]
     max_mails: Option<Limit>,
     /// Let the project reach the same addresses and email recipients as `default`
     #[arg(long, conflicts_with = "untrusted")]
@@ -87,9 +93,9 @@ struct Settings {
 struct Limit(Option<u32>);
 
 #[derive(Args, Debug)]
-pub(crate) struct Named {
-    /// Project name
-    name: String,
+pub(crate) struct ShowArgs {
+    /// Project name [default: the current project]
+    name: Option<String>,
 }
 
 #[derive(Args, Debug)]
@@ -124,15 +130,18 @@ pub(crate) async fn run(
         ProjectCommand::Set(SetArgs { name, settings }) => {
             let updated = projects.update_project(settings.update(name)).await;
             let project = updated.map_err(with_flag_names)?.into_inner();
-            let text = format!("updated {}", summary(&project));
-            Ok(done(format, &text, &to_json(&project)))
+            let code = done(format, &settings.confirmation(&project), &to_json(&project));
+            for note in settings.consequences(&project) {
+                output::note(&note);
+            }
+            Ok(code)
         }
         ProjectCommand::List => list(client, format).await,
-        ProjectCommand::Show(Named { name }) => {
-            let request = v1::GetProjectRequest {
-                r#ref: name.clone(),
+        ProjectCommand::Show(ShowArgs { name }) => {
+            let project = match name {
+                Some(name) => get(client, name).await?,
+                None => current(client).await?,
             };
-            let project = projects.get_project(request).await?.into_inner();
             match format {
                 Format::Json | Format::Yaml => output::data(format, &to_json(&project)),
                 Format::Table => show(&project),
@@ -151,7 +160,112 @@ pub(crate) async fn run(
     }
 }
 
+async fn get(client: &Client, name: &str) -> Result<v1::Project, Failure> {
+    let request = v1::GetProjectRequest {
+        r#ref: name.to_owned(),
+    };
+    Ok(client.projects().get_project(request).await?.into_inner())
+}
+
+/// The selected project, or the token's project if none is selected.
+pub(super) async fn current(client: &Client) -> Result<v1::Project, Failure> {
+    if !client.project.is_empty() {
+        return get(client, &client.project).await;
+    }
+    let request = v1::ListProjectsRequest {
+        page_size: 2,
+        page_token: String::new(),
+    };
+    let page = client.projects().list_projects(request).await?.into_inner();
+    // Only an operator's token can access several projects, and it belongs to `default`.
+    match <[v1::Project; 1]>::try_from(page.projects) {
+        Ok([only]) => Ok(only),
+        Err(_) => get(client, DEFAULT_PROJECT).await,
+    }
+}
+
+fn parse_plan(text: &str) -> Result<Plan, &'static str> {
+    text.parse().map_err(|_| "use free, paid or unlimited")
+}
+
 impl Settings {
+    /// The result of an update, with the limits that it may have changed.
+    fn confirmation(&self, project: &v1::Project) -> String {
+        let count = |limit: Option<u32>| limit.map(|limit| limit.to_string());
+        let interval = project.min_every_seconds.map(|_| min_every(project));
+        let limits = [
+            (
+                self.max_monitors,
+                "monitor limit",
+                count(project.max_monitors),
+            ),
+            (self.min_every, "minimum interval", interval),
+            (
+                self.max_mails,
+                "daily email limit",
+                count(project.max_mails),
+            ),
+        ];
+        let changed: Vec<String> = limits
+            .into_iter()
+            .filter(|(flag, ..)| flag.is_some() || self.plan.is_some())
+            .map(|(_, name, value)| match value {
+                Some(value) => format!("{name} {value}"),
+                None => format!("no {name}"),
+            })
+            .collect();
+        let separator = if changed.is_empty() { "" } else { ": " };
+        format!(
+            "updated {}{separator}{}",
+            summary(project),
+            changed.join(", ")
+        )
+    }
+
+    /// Notes on the effects of an update that its confirmation does not show.
+    fn consequences(&self, project: &v1::Project) -> Vec<String> {
+        let name = &project.name;
+        let mut notes = Vec::new();
+        if self.plan.is_some() || self.max_monitors.is_some() || self.max_mails.is_some() {
+            notes.extend(project.usage.iter().filter_map(|usage| {
+                let limit = usage.limit.filter(|limit| usage.used > *limit)?;
+                Some(format!(
+                    "warning: {name} is over its limit for {} ({} of {limit}), so further ones are \
+                     rejected",
+                    resource(usage),
+                    usage.used
+                ))
+            }));
+        }
+        if self.plan.is_some() {
+            let given = self.update(name).update_mask.unwrap_or_default().paths;
+            let kept = project.overrides.iter().filter(|it| !given.contains(it));
+            notes.extend(kept.map(String::as_str).map(flag).map(|flag| {
+                format!(
+                    "hint: {flag} still overrides the plan; to use the plan's limit, run \
+                     `vigilmon project set {name} {flag} ''`"
+                )
+            }));
+        }
+        let has = |resource: &str| {
+            let mut usage = project.usage.iter();
+            usage.any(|it| it.resource == resource && it.used > 0)
+        };
+        if self.untrusted && has("monitors") {
+            notes.push(format!(
+                "warning: shared regions no longer run checks of private addresses or DNS checks \
+                 without --server; review `vigilmon --project {name} monitor list`"
+            ));
+        }
+        if self.untrusted && has("channels") {
+            notes.push(format!(
+                "warning: channels with a private address or a template no longer deliver, and \
+                 only members receive email; review `vigilmon --project {name} channel list`"
+            ));
+        }
+        notes
+    }
+
     fn create(&self, name: &str) -> v1::CreateProjectRequest {
         let plan = match self.plan {
             None => v1::ProjectPlan::Unspecified,
@@ -250,9 +364,7 @@ fn show(project: &v1::Project) {
         format!("  minimum interval: {}", min_every(project)),
     ];
     if !project.overrides.is_empty() {
-        let flag =
-            |field: &String| format!("--{}", field.replace("_seconds", "").replace('_', "-"));
-        let flags: Vec<String> = project.overrides.iter().map(flag).collect();
+        let flags: Vec<String> = project.overrides.iter().map(|it| flag(it)).collect();
         lines.push(format!("  plan overridden by: {}", flags.join(", ")));
     }
     lines.push(String::new());
@@ -260,7 +372,7 @@ fn show(project: &v1::Project) {
     let row = |usage: &v1::ResourceUsage| {
         let limit = usage.limit.map(|limit| limit.to_string());
         [
-            usage.resource.replace('_', " "),
+            resource(usage),
             usage.used.to_string(),
             limit.unwrap_or_else(|| "-".to_owned()),
         ]
@@ -269,6 +381,15 @@ fn show(project: &v1::Project) {
         ["RESOURCE", "USED", "LIMIT"],
         project.usage.iter().map(row).collect(),
     );
+}
+
+/// The flag that sets a field of a project.
+fn flag(field: &str) -> String {
+    format!("--{}", field.replace("_seconds", "").replace('_', "-"))
+}
+
+fn resource(usage: &v1::ResourceUsage) -> String {
+    usage.resource.replace("api_", "API ").replace('_', " ")
 }
 
 fn summary(project: &v1::Project) -> String {

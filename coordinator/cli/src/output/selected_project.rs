@@ -37,7 +37,8 @@ pub(crate) fn select_project(name: &str) {
     }
 }
 
-pub(super) fn add_to_commands(text: &str) -> String {
+/// Everything on stderr passes through this. Call it directly only for a hint on stdout.
+pub(crate) fn with_selected_project(text: &str) -> String {
     match SELECTED.get() {
         Some(project) => with_project(text, project.as_str()),
         None => text.to_owned(),
