@@ -2,9 +2,13 @@
 
 use std::time::Duration;
 
-use vigilmon_tests::background::{ask, wait_for};
+use serde_json::Value;
+use vigilmon_tests::background::{self, ask, wait_for};
+use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
+use vigilmon_tests::wait;
 
 /// Only ends a test that hangs.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(120);
@@ -53,6 +57,13 @@ fn pages_redirects_and_links_stay_in_the_project_of_the_path() {
         .shows("href=\"/assets/pages.css\"")
         .shows("action=\"/sign-out\"");
     assert!(!overview.body.contains("switcher"));
+    for path in ["/projects", "/projects/"] {
+        redirects(tenant.get(path), "/projects/acme/settings/all-projects");
+        redirects(operator.get(path), "/settings/all-projects");
+        redirects(Visitor::new(&up).get(path), "/sign-in?to=%2Fprojects");
+    }
+    let unknown = operator.get("/projects/none/").expect(404);
+    unknown.shows("This project does not exist.");
     tenant.get("/projects/acme/agents").shows("eu-west");
     tenant
         .get("/projects/acme/new/monitor/http")
@@ -135,6 +146,16 @@ fn admins_manage_members_and_tokens_and_read_the_audit_log() {
         |by: &Visitor, email, role| by.post(&at("members"), &[("email", email), ("role", role)]);
     let admin = Visitor::join(&up, secret(&invite(&operator, ADMIN, "admin")));
     assert!(!operator.get("/").body.contains("/account/setup"));
+
+    for form in ["members/role", "members/remove"] {
+        let rejected = admin.post(&at(form), &[("email", ADMIN), ("role", "viewer")]);
+        rejected
+            .expect(409)
+            .shows("Nothing was changed. admin@example.com is the last admin")
+            .shows(". Give another member the admin role first.")
+            .shows("id=\"invite\"");
+        admin.get(&at(form)).expect(200);
+    }
 
     let rejected = invite(&admin, "no address", "owner").expect(422);
     rejected
@@ -227,4 +248,74 @@ fn admins_manage_members_and_tokens_and_read_the_audit_log() {
         .shows(MEMBER);
     assert!(!older.body.contains("job-0"));
     admin.get(&at("audit?after=nonsense")).expect(422);
+}
+
+#[test]
+fn a_tenant_sees_its_limits_and_failures_and_gets_a_join_token_without_the_cli() {
+    const FAILING: &str = "channel mail is failing: ";
+    let smtp = MailServer::start();
+    let up = Up::start(&Options::coordinator().smtp(&smtp));
+    let cli = up.cli();
+    cli.ok(&["project", "add", "acme", "--max-monitors", "1"]);
+    let at = |page: &str| format!("/projects/acme{page}");
+    let operator = Visitor::set_up(&up, ADMIN);
+    operator.get("/account").shows(">all projects<");
+    let invitation = [("email", MEMBER), ("role", "admin")];
+    let invited = operator.post(&at("/settings/members"), &invitation);
+    let tenant = Visitor::join(&up, secret(&invited));
+    assert!(!tenant.get("/account").body.contains("all projects"));
+
+    let restriction = "Only members of this project";
+    tenant.get(&at("/new/channel/email")).shows(restriction);
+    let trusted = operator.get("/new/channel/email").expect(200);
+    assert!(!trusted.body.contains(restriction));
+    let channel = [("name", "mail"), ("email.to", MEMBER)];
+    tenant.post(&at("/new/channel/email"), &channel).expect(303);
+
+    let job = cli.json(&[
+        "--project",
+        "acme",
+        "heartbeat",
+        "add",
+        "job",
+        "--every",
+        "1h",
+    ]);
+    let second = [("name", "second"), ("every", "1h")];
+    let rejected = tenant.post(&at("/heartbeats/new"), &second).expect(422);
+    let error = between(&rejected, "role=\"alert\">Not saved.", "</p>");
+    assert!(error.starts_with("<br>Project acme ("), "{error}");
+    assert!(
+        error.contains(". Remove ") && error.ends_with('.'),
+        "{error}"
+    );
+
+    assert!(!tenant.get(&at("/alerts/channels")).body.contains(FAILING));
+    cli.ok(&["project", "set", "acme", "--max-mails", "0"]);
+    background::get(&format!("{}/fail", job["ping_url"].as_str().unwrap())).unwrap();
+    wait::until_true("the channel is marked as failing", STREAM_TIMEOUT, || {
+        tenant.get(&at("/alerts/channels")).body.contains(FAILING)
+    });
+    tenant.get(&at("/alerts/channels/mail")).shows(FAILING);
+    let overview = tenant.get(&at("/")).shows("The heartbeat is down");
+    let banner = between(&overview, "system-incidents", "</div>");
+    assert!(banner.contains(FAILING), "{banner}");
+    let incident = banner.split('"').find(|it| it.contains("/incidents/"));
+    tenant.get(incident.unwrap()).expect(200);
+    assert!(!operator.get("/").body.contains(FAILING));
+
+    let token = tenant.post(&at("/settings/tokens"), &[("role", "admin")]);
+    let route = "/agent-tokens?project=acme";
+    let instructions = || {
+        let page = tenant.get(&at("/agents"));
+        page.shows(&up.url(&format!("/api/v1{route}")))
+            .shows("vigilmon-agent --allow-net private")
+    };
+    let body: Value = serde_json::from_str(between(&instructions(), "-d '", "'")).unwrap();
+    let created = Rest::new(&up.url(""), secret(&token)).post(route, &body);
+    let created = created.data(201);
+    let join_token = created["join_token"]["secret"].as_str().unwrap();
+    assert!(join_token.starts_with("vtj_"));
+    // The instructions remain until an agent has joined the new region.
+    instructions().shows("id=\"r-acme-office\"");
 }

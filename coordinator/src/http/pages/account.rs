@@ -8,6 +8,7 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::Response;
 use axum::routing::get;
 use serde::Deserialize;
+use vigilmon_common::account::MemberRole;
 use vigilmon_common::public_url::BasePath;
 
 use self::form::{Link, render};
@@ -75,6 +76,7 @@ struct OverviewPage<'a> {
     email: &'a str,
     notice: &'a str,
     projects: Vec<(Link, &'static str)>,
+    is_operator: bool,
     has_password: bool,
     has_totp: bool,
     offers_sso: bool,
@@ -87,8 +89,11 @@ async fn overview(
     Query(query): Query<Changed>,
 ) -> Response {
     let account = &user.account;
-    let memberships = pages.accounts.memberships(&user).into_iter();
-    let projects = memberships.map(|(project, role)| {
+    let memberships = pages.accounts.memberships(&user);
+    let is_operator = memberships
+        .iter()
+        .any(|(project, role)| project.id.is_default() && *role == MemberRole::Admin);
+    let projects = memberships.into_iter().map(|(project, role)| {
         let path = format!("{}/", project.dashboard_path());
         (Link::new(&path, project.name.as_str()), role.as_str())
     });
@@ -102,6 +107,7 @@ async fn overview(
             _ => "",
         },
         projects: projects.collect(),
+        is_operator,
         has_password: account.password_hash.is_some(),
         has_totp: account.totp.is_some(),
         offers_sso: pages.has_sso(),

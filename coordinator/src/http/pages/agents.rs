@@ -35,6 +35,8 @@ struct RegionCard {
 #[template(path = "pages/agents.html", blocks = ["main"])]
 struct AgentsPage {
     frame: Frame,
+    /// The REST URL that creates an agent token in this project.
+    token_url: String,
     verdict: (&'static str, String),
     regions: Vec<RegionCard>,
     /// The ID and display name of each region that the operator shares with this project.
@@ -60,7 +62,11 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         let shared: Vec<_> = shared
             .map(|id| (id.clone(), directory.display_name(&id)))
             .collect();
+        let public_url = pages.public_url.as_str().trim_end_matches('/');
+        let project = &frame.project.name;
+        let token_url = format!("{public_url}/api/v1/agent-tokens?project={project}");
         AgentsPage {
+            token_url,
             frame,
             verdict: verdict(&directory, shared.len()),
             shared,

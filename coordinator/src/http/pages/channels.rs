@@ -8,6 +8,7 @@ use axum::response::Response;
 use vigilmon_common::notify::channel::Channel;
 
 use super::silences::Silences;
+use super::system_incidents::{SystemIncident, SystemIncidents};
 use super::{Frame, Pages, Wanted};
 use crate::api::{Resources, Viewer};
 
@@ -26,10 +27,12 @@ struct Row {
     fallback: Option<String>,
     /// Why it is switched off.
     disabled: Option<String>,
+    /// The open incident, if deliveries are failing.
+    failing: Option<SystemIncident>,
 }
 
 impl Row {
-    fn of(channel: &Channel, directory: &Resources) -> Self {
+    fn of(channel: &Channel, directory: &Resources, incidents: &SystemIncidents) -> Self {
         let fallback = channel
             .fallback
             .and_then(|id| directory.channels().get(&id));
@@ -40,6 +43,7 @@ impl Row {
             target: channel.kind.target(),
             fallback: fallback.map(|fallback| fallback.name.to_string()),
             disabled: channel.disabled.clone(),
+            failing: incidents.of_channel(channel.name.as_str()).cloned(),
         }
     }
 }
@@ -55,11 +59,14 @@ struct ChannelsPage {
 /// The list.
 pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
+    let incidents = SystemIncidents::open(&ctx);
     let rows = {
         let directory = ctx.resources();
         let mut channels: Vec<&Channel> = directory.channels().values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
-        let rows = channels.into_iter().map(|one| Row::of(one, &directory));
+        let rows = channels
+            .into_iter()
+            .map(|one| Row::of(one, &directory, &incidents));
         rows.collect()
     };
     let silences = Silences::active(&ctx, None);

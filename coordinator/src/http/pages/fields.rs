@@ -161,12 +161,27 @@ impl Fields {
             let look = layout.look(&field.name);
             if look.is_some_and(|look| look.values == Values::CheckInterval) {
                 field.like = duration::format(project.default_interval());
+                field.wrong = field.wrong.replace('`', "");
                 field.hint += &format!(
                     " The minimum in this project is {}.",
                     duration::format(minimum)
                 );
             }
         }
+    }
+
+    /// Notes at the recipients of an email channel that an untrusted project can email only members.
+    pub(super) fn show_recipient_restriction(&mut self, project: &Project) {
+        for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
+            if !project.trusted && field.name == "email.to" {
+                field.hint += " Only members of this project can receive email.";
+            }
+        }
+    }
+
+    pub(super) fn has_invalid_field(&self) -> bool {
+        let mut fields = self.groups.iter().flat_map(|group| &group.fields);
+        fields.any(|field| !field.wrong.is_empty())
     }
 
     /// Puts the cursor into the first field.
@@ -615,6 +630,9 @@ fn is_about(problem: &Problem, path: &str) -> bool {
 
 /// What is wrong, and what to do. A form has no flags.
 pub(super) fn in_words(problem: &Problem) -> String {
+    if problem.field.is_empty() {
+        return sentences(&problem.message, &problem.remedy);
+    }
     let schedule = Spelling::of_remedy(&problem.remedy).filter(|_| problem.field == "cron");
     match (schedule, problem.remedy.as_str()) {
         (Some(schedule), _) => format!("{}; use {}", problem.message, schedule.fields()),
@@ -636,6 +654,28 @@ fn with_its_field(problem: &Problem) -> String {
     match problem.field.as_str() {
         "" => in_words(problem),
         field => format!("{field}: {}", in_words(problem)),
+    }
+}
+
+/// An error that belongs to no field, and its remedy, as full sentences without backticks.
+pub(super) fn sentences(message: &str, remedy: &str) -> String {
+    let sentence = |text: &str| {
+        // A name or an email address at the start keeps its case.
+        let first_word = text.split([' ', ',', ':']).next().unwrap_or_default();
+        let is_word = first_word.chars().all(|it| it.is_ascii_lowercase());
+        let mut text = text.trim_end_matches('.').replace('`', "");
+        if is_word && let Some(initial) = text.get_mut(..1) {
+            initial.make_ascii_uppercase();
+        }
+        text + "."
+    };
+    match remedy {
+        "" => sentence(message),
+        _ => format!(
+            "{} {}",
+            sentence(message),
+            sentence(&without_commands(remedy))
+        ),
     }
 }
 

@@ -173,7 +173,9 @@ impl<M: Default + 'static> Asking<'_, M> {
             }
         };
         let mut fields = self.form.fields(given, &self.lists(), problems);
-        fields.show_minimum_interval(self.form.layout, &self.ctx.project_settings());
+        let project = self.ctx.project_settings();
+        fields.show_minimum_interval(self.form.layout, &project);
+        fields.show_recipient_restriction(&project);
         FormPage {
             frame: Frame::new(self.pages, self.ctx, self.here, &heading),
             above,

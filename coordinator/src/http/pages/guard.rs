@@ -66,8 +66,10 @@ impl FromRequestParts<Pages> for Viewer {
         let rejection = match user(pages, &parts.headers) {
             Some(user) => {
                 let home = user.project_settings();
+                let is_operator = user.is_operator();
                 match select(user, project_path::selected(&parts.extensions)) {
                     Some(viewer) => return Ok(viewer),
+                    None if is_operator => unknown_project(),
                     None => no_access(parts, &format!("{}/", home.dashboard_path())),
                 }
             }
@@ -86,7 +88,7 @@ pub(super) fn select(user: Viewer, project: &str) -> Option<Viewer> {
 }
 
 /// Whether the request has an account session. An account without a project has no [`Viewer`].
-fn has_account(pages: &Pages, headers: &HeaderMap) -> bool {
+pub(super) fn has_account(pages: &Pages, headers: &HeaderMap) -> bool {
     cookies(headers, &pages.public_url).any(|secret| pages.gateway.account(secret).is_some())
 }
 
@@ -107,6 +109,12 @@ fn signed_out(parts: &Parts) -> Response {
     let prefix = project_path::removed_prefix(&parts.extensions);
     let page = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     see_other(&sign_in_path(&format!("{prefix}{page}")))
+}
+
+/// For operators, who can access every project that exists.
+fn unknown_project() -> Response {
+    let (text, hint) = ("This project does not exist.", "Check the URL.");
+    refused(StatusCode::NOT_FOUND, "Not found", text, hint)
 }
 
 /// Redirects `/` to `home` and denies everything else. The response does not reveal whether the

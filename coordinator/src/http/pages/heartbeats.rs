@@ -182,7 +182,7 @@ fn texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
 }
 
 /// The first thing that is read: how bad it is.
-fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
+pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
     let of = |count: usize| so_many(count, total, what);
     let [down, late, new, up, _] = counts else {

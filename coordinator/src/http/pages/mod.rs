@@ -74,6 +74,7 @@ mod sign_in;
 mod silences;
 mod status_pages;
 mod switcher;
+mod system_incidents;
 mod uptime;
 
 /// A page asks for its main part alone by this header.
@@ -135,6 +136,8 @@ pub(super) fn router(
         .merge(project_path::router(
             routes::router().with_state(pages.clone()),
         ))
+        .route("/projects", get(switcher::redirect))
+        .route("/projects/", get(switcher::redirect))
         .route("/sign-in", get(sign_in::page).post(sign_in::submit))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
         .route("/sign-out", post(sign_in::out))

@@ -15,6 +15,7 @@ use super::format::{When, said, vote};
 use super::heartbeats::{self, Summary};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::silences::Silences;
+use super::system_incidents::SystemIncidents;
 use super::{Frame, PageResult, Pages, Wanted, see_other, uptime};
 use crate::api::{Resources, UptimeLately, Viewer};
 
@@ -96,6 +97,7 @@ struct Row {
 struct OverviewPage {
     frame: Frame,
     silences: Silences,
+    system: SystemIncidents,
     verdict: (&'static str, String),
     /// How the heartbeats stand, where there are any.
     heartbeats: Option<Summary>,
@@ -118,7 +120,13 @@ pub(super) async fn page(
     let around = Around::new(&filter, &selected);
     let page = OverviewPage {
         silences: Silences::active(&ctx, None),
-        verdict: verdict(&selected.counts, around.exist, &listed("monitor", &around)),
+        system: SystemIncidents::open(&ctx),
+        verdict: if around.exist == 0 && frame.wrong() > 0 {
+            let total = frame.heartbeats.iter().sum();
+            heartbeats::verdict(&frame.heartbeats, total, "heartbeat")
+        } else {
+            verdict(&selected.counts, around.exist, &listed("monitor", &around))
+        },
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,
         rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),

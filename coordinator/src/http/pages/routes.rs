@@ -91,6 +91,9 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
 
     Get       "/settings/members" settings::members::page;
     Post      "/settings/members" settings::members::invite;
+    // A rejected change shows the list at the form's path, which the page then reloads.
+    Get       "/settings/members/role" settings::members::page;
+    Get       "/settings/members/remove" settings::members::page;
     Post      "/settings/members/role" settings::members::set_role;
     Post      "/settings/members/remove" settings::members::remove;
     Get       "/settings/tokens" settings::tokens::page;

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Query, State};
+use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Deserialize;
 use vigilmon_common::project::Project;
 
-use super::{Frame, Pages, Wanted};
+use super::{Frame, Pages, Wanted, guard, see_other};
 use crate::api::Viewer;
 
 /// Projects in the switcher, which is part of every page.
@@ -57,6 +58,18 @@ struct ProjectsPage {
     frame: Frame,
     text: String,
     found: ProjectList,
+}
+
+/// Redirects `/projects` to the list, inside a project that the user can access.
+pub(super) async fn redirect(State(pages): State<Pages>, headers: HeaderMap) -> Response {
+    match guard::user(&pages, &headers) {
+        Some(user) => {
+            let home = user.project_settings().dashboard_path();
+            see_other(&format!("{home}/settings/all-projects"))
+        }
+        None if guard::has_account(&pages, &headers) => see_other("/account"),
+        None => see_other(&guard::sign_in_path("/projects")),
+    }
 }
 
 pub(super) async fn page(

@@ -45,7 +45,7 @@ const OTHER_PATHS: &[&str] = &[
     "/account",
     "/ack/",
     "/assets/",
-    "/projects/{project}",
+    "/projects",
     "/sign-in",
     "/sign-out",
 ];
@@ -122,6 +122,7 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
         request(false, own.clone() + &fixture.expand(path), &[200]);
     }
     request(false, "/account".to_owned(), &[200, 303, 403]);
+    request(false, "/projects".to_owned(), &[303]);
     request(false, "/status/own-page".to_owned(), &[200]);
     failures
 }

@@ -11,6 +11,7 @@ use super::{LIST, Row, path};
 use crate::api::{self, DeliveryPlace, DeliveryRecord, Editor, Viewer, Waiting};
 use crate::http::pages::format::When;
 use crate::http::pages::monitor::actions::Sure;
+use crate::http::pages::system_incidents::SystemIncidents;
 use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed, unknown};
 
 /// Attempts that are shown.
@@ -51,6 +52,7 @@ pub(crate) async fn page(
     let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
     let channel = api::channel::find(&ctx, &reference)?;
     let deliveries = deliveries(&ctx, &channel).await?;
+    let incidents = SystemIncidents::open(&ctx);
     let directory = ctx.resources();
     let users = directory.users_of_channel(channel.id).into_iter();
     let mut users: Vec<String> = users.map(|user| user.replace('`', "")).collect();
@@ -58,7 +60,7 @@ pub(crate) async fn page(
     users.truncate(USERS_MAX);
     let page = ChannelPage {
         frame,
-        row: Row::of(&channel, &directory),
+        row: Row::of(&channel, &directory, &incidents),
         time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
         users: (users, more),
         has_no_routes: directory.routes().is_empty(),

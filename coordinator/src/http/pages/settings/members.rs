@@ -3,6 +3,7 @@
 
 use askama::Template;
 use axum::extract::{Query, State};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use axum::{Extension, Form};
 use serde::Deserialize;
@@ -10,6 +11,7 @@ use vigilmon_proto::v1;
 
 use super::{FormErrors, HERE, parse_role, role_name};
 use crate::api::{self, Admin, ApiError};
+use crate::http::pages::fields::sentences;
 use crate::http::pages::form_page::of_fields;
 use crate::http::pages::list::{Cursor, Paging};
 use crate::http::pages::project_path::LeavesProject;
@@ -39,6 +41,8 @@ struct MembersPage {
     paging: Paging,
     input: Input,
     errors: FormErrors,
+    /// Why a role change or a removal was rejected.
+    rejection: Option<String>,
     /// The invitation that this request created.
     invitation: Option<v1::Invitation>,
 }
@@ -60,6 +64,7 @@ impl MembersPage {
             paging: cursor.paging(LIST, &listed.next_page_token),
             input: Input::default(),
             errors: FormErrors::none(),
+            rejection: None,
             invitation: None,
         })
     }
@@ -100,7 +105,12 @@ pub(crate) async fn invite(
     Ok((page.errors.status(), response).into_response())
 }
 
-pub(crate) async fn set_role(ctx: Admin, Form(input): Form<Input>) -> PageResult {
+pub(crate) async fn set_role(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    wanted: Wanted,
+    Form(input): Form<Input>,
+) -> PageResult {
     let role = parse_role(&input.role);
     // Users who demote themselves can no longer open the list.
     let loses_access = role != v1::Role::Admin && is_self(&ctx, &input.email);
@@ -108,17 +118,38 @@ pub(crate) async fn set_role(ctx: Admin, Form(input): Form<Input>) -> PageResult
         email: input.email,
         role: role.into()
     });
-    api::member::update(&ctx, request).await?;
+    if let Err(error) = api::member::update(&ctx, request).await {
+        return rejected(&pages, &ctx, &wanted, error).await;
+    }
     Ok(see_other(if loses_access { "/" } else { LIST }))
 }
 
-pub(crate) async fn remove(ctx: Admin, Form(input): Form<Input>) -> PageResult {
+pub(crate) async fn remove(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    wanted: Wanted,
+    Form(input): Form<Input>,
+) -> PageResult {
     let leaves = is_self(&ctx, &input.email);
-    api::member::delete(&ctx, request!(DeleteMemberRequest { email: input.email })).await?;
+    let request = request!(DeleteMemberRequest { email: input.email });
+    if let Err(error) = api::member::delete(&ctx, request).await {
+        return rejected(&pages, &ctx, &wanted, error).await;
+    }
     Ok(match leaves {
         true => (Extension(LeavesProject), see_other("/")).into_response(),
         false => see_other(LIST),
     })
+}
+
+/// The list with the reason why a change is not allowed. Other errors get an error page.
+async fn rejected(pages: &Pages, ctx: &Admin, wanted: &Wanted, error: ApiError) -> PageResult {
+    let ApiError::Rejected { message, hint } = &error else {
+        return Err(error.into());
+    };
+    let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
+    page.rejection = Some(sentences(message, hint));
+    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    Ok((StatusCode::CONFLICT, response).into_response())
 }
 
 fn is_self(ctx: &Admin, email: &str) -> bool {
