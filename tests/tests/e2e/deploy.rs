@@ -74,6 +74,7 @@ fn example_settings_are_good_as_they_are_and_with_all_that_they_show() {
     write("tls/cert.pem", &certificate.cert.pem());
     write("tls/key.pem", &certificate.signing_key.serialize_pem());
     write("smtp.url", "smtps://user:password@mail.example.org\n");
+    write("oidc.secret", "client-secret\n");
     write("ca.pem", &certificate.cert.pem());
     write("channels-ca.pem", &certificate.cert.pem());
     let join = JoinToken::new(
@@ -183,7 +184,7 @@ fn operator_pages() -> Vec<(String, String)> {
 #[test]
 fn the_pages_for_operators_refer_to_existing_files_and_variables() {
     // The help does not list these.
-    let hidden = ["VIGILMON_CONTEXT", "VIGILMON_OWNERS"];
+    let hidden = ["VIGILMON_CONTEXT", "VIGILMON_OWNERS", "VIGILMON_PROJECT"];
     let created_by_the_user = ["deploy/docker/.env"];
     let help = server_help();
     let known = words(&help);
