@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
 use vigilmon_proto::v1;
 
@@ -23,6 +24,18 @@ pub(crate) async fn list(
     let mut skip = page::skip(request.skip)?;
     let mut place = page::token(&request.page_token, IncidentPlace::read)?;
     let monitor = monitor_id(ctx, &request.monitor)?;
+    // A deleted monitor keeps its incidents. Any other unknown ID is not found, except in `default`,
+    // where earlier versions returned an empty list.
+    if monitor.is_some()
+        && ctx.project() != DEFAULT_PROJECT
+        && ctx.watched(&request.monitor).is_none()
+        && ctx
+            .incidents_behind(monitor, None, false, 1)
+            .await?
+            .is_empty()
+    {
+        return Err(error::not_found(Object::Monitor, &request.monitor));
+    }
     // Skip in steps, so that a large `skip` does not load the whole history at once.
     while skip > 0 {
         let step = skip.min(page::SIZE_MAX);
