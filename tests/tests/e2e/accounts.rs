@@ -334,6 +334,9 @@ fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
     let mut recipients: Vec<String> = mail.messages().into_iter().flat_map(|it| it.to).collect();
     recipients.sort();
     assert_eq!(recipients, [ADMIN, "last@example.com", USER]);
+
+    visitor.post("/account/forgot", &[("email", USER)]).expect(200);
+    visitor.get(&mail.link_to(USER, 1)).shows("Reset your password");
 }
 
 #[test]

@@ -49,7 +49,9 @@ impl AccountAccess {
         let Some(mailer) = self.mailer.as_ref().filter(|_| qualifies) else {
             return Ok(());
         };
-        let admitted = self.limits().mails.admit(email.as_str(), self.now());
+        // Counted separately, so that a user who mistypes the password at sign-up can reset it.
+        let key = format!("{request:?} {email}");
+        let admitted = self.limits().mails.admit(&key, self.now());
         match (admitted, request) {
             (Ok(()), LinkRequest::SignUp) => mailer.send_sign_up_link(email),
             (Ok(()), LinkRequest::PasswordReset) => mailer.send_reset_link(email),
