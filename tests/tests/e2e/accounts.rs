@@ -335,8 +335,12 @@ fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
     recipients.sort();
     assert_eq!(recipients, [ADMIN, "last@example.com", USER]);
 
-    visitor.post("/account/forgot", &[("email", USER)]).expect(200);
-    visitor.get(&mail.link_to(USER, 1)).shows("Reset your password");
+    visitor
+        .post("/account/forgot", &[("email", USER)])
+        .expect(200);
+    visitor
+        .get(&mail.link_to(USER, 1))
+        .shows("Reset your password");
 }
 
 #[test]

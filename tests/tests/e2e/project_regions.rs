@@ -169,6 +169,9 @@ fn only_the_owner_manages_a_region_and_only_default_shares_regions() {
     let doctor = acme.run(&["doctor"]);
     assert!(doctor.out.starts_with("fail  connection"), "{doctor:#?}");
     assert_eq!(doctor.code, DENIED);
+    let viewer = vigilmon_tests::rest::Rest::admin(&up).with_role("viewer");
+    let viewer = up.cli().env("VIGILMON_TOKEN", viewer.token());
+    assert_eq!(viewer.run(&["doctor"]).code, 1);
     assert_eq!(metrics(&up, &token).0, 403);
 }
 

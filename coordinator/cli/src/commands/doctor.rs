@@ -37,7 +37,7 @@ impl Line {
     }
 }
 
-/// Exits with 1 if a check fails, and with 5 if the caller is not an operator.
+/// Exits with 1 if a check fails, and with 5 for the admin of a project other than `default`.
 pub(crate) async fn run(flags: &ContextFlags, format: Format) -> u8 {
     let mut lines = Vec::new();
     let is_denied = look(flags, &mut lines).await.is_err();
@@ -54,7 +54,7 @@ pub(crate) async fn run(flags: &ContextFlags, format: Format) -> u8 {
     if failed { exit::FAILED } else { exit::DONE }
 }
 
-/// The token is valid, but its role or project does not allow the checks.
+/// The token's project does not allow the checks.
 struct Denied;
 
 async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied> {
@@ -77,7 +77,9 @@ async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied>
     let answer = match answer {
         Ok(answer) => answer.into_inner(),
         Err(status) => {
-            let is_denied = status.code() == tonic::Code::PermissionDenied;
+            // A role that is too low exits with 1, which scripts may rely on.
+            let is_denied = status.code() == tonic::Code::PermissionDenied
+                && status.message().contains("only operators");
             lines.push(Line::failed("connection", &Failure::from(status)));
             return if is_denied { Err(Denied) } else { Ok(()) };
         }
