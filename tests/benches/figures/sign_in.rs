@@ -30,7 +30,7 @@ const HOOK: &str = "hook";
 
 pub(crate) fn print() {
     let alerts = given("VIGILMON_BENCH_ALERTS", ALERTS);
-    let up = Up::start(&Options::coordinator());
+    let up = Up::start(&Options::coordinator().args(&["--api-rate", "0"]));
     let _operator = Visitor::set_up(&up, "operator@example.com");
     let receiver = Receiver::start();
     let (hook, secret) = (receiver.url(HOOK), receiver::SECRET);
