@@ -291,10 +291,9 @@ fn projects_with_the_same_names_have_separate_histories() {
         }
     }
     let foreign_job = text(&foreign_job["id"]);
-    assert!(
-        acme.column(&format!("/incidents?monitor={foreign_job}"), "id")
-            .is_empty()
-    );
+    acme.rest
+        .get(&format!("/incidents?monitor={foreign_job}"))
+        .error(404);
     acme.rest
         .get(&format!("/heartbeats/{foreign_job}/incidents"))
         .error(404);
