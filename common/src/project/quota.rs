@@ -14,7 +14,7 @@ use crate::problem::Problems;
 use crate::time::Time;
 
 const DAY: Duration = Duration::from_hours(24);
-const RAISE_LIMIT: &str = "ask an operator to raise the limit";
+const RAISE_LIMIT: &str = "ask an operator for a plan with a higher limit";
 
 /// A type of resource whose number is limited.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]

@@ -69,8 +69,8 @@ fn an_error_states_the_plan_the_limit_and_the_fix() {
     assert_eq!(
         error.unwrap_err().to_string(),
         "project `acme` (free plan) has a limit of 5 monitors, including heartbeats, and this \
-         change would bring it to 6; remove a monitor or heartbeat, or ask an operator to raise the \
-         limit"
+         change would bring it to 6; remove a monitor or heartbeat, or ask an operator for a plan \
+         with a higher limit"
     );
     let none = custom(Overrides {
         monitors: Some(0),
