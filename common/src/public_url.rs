@@ -39,8 +39,9 @@ const SERVED: [&str; 13] = [
 
 /// What other paths begin with: ping URLs as Cronitor has them, and pages that are newer than the first
 /// release. Each goes on behind that, with what no path in [`SERVED`] begins with, so that a base may be called so too.
-const SERVED_BELOW: [&str; 9] = [
-    "account", "ack", "alerts", "new", "p", "projects", "publish", "settings", "status",
+const SERVED_BELOW: [&str; 11] = [
+    "account", "ack", "alerts", "new", "p", "projects", "publish", "reports", "settings", "status",
+    "wall",
 ];
 
 /// Reads a public URL; `None` after saying what is wrong with it at `field`. A path that can be one

@@ -17,39 +17,37 @@ struct Asset {
     tag: String,
 }
 
-static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
-    const CSS: &str = "text/css; charset=utf-8";
-    const JS: &str = "text/javascript; charset=utf-8";
-    let all = [
-        ("pages.css", CSS, include_str!("../../../assets/pages.css")),
-        (
-            "reference.css",
-            CSS,
-            include_str!("../../../assets/reference.css"),
-        ),
-        ("pages.js", JS, include_str!("../../../assets/pages.js")),
-        ("charts.js", JS, include_str!("../../../assets/charts.js")),
-        ("forms.js", JS, include_str!("../../../assets/forms.js")),
-        ("morph.js", JS, include_str!("../../../assets/morph.js")),
-        ("unsaved.js", JS, include_str!("../../../assets/unsaved.js")),
-        ("times.js", JS, include_str!("../../../assets/times.js")),
-        ("enter.js", JS, include_str!("../../../assets/enter.js")),
-        (
-            "icon.svg",
-            "image/svg+xml",
-            include_str!("../../../assets/icon.svg"),
-        ),
-    ];
-    let asset = |(name, kind, text)| Asset {
-        name,
-        kind,
-        text,
-        tag: entity_tag(text),
+/// An asset whose text is the concatenation of the listed files, or the file of its name.
+macro_rules! asset {
+    ($kind:expr, $name:literal) => {
+        asset!($kind, $name, [$name,])
     };
-    all.into_iter().map(asset).collect()
-});
+    ($kind:expr, $name:literal, [$($file:literal,)+]) => {{
+        let text = concat!($(include_str!(concat!("../../../assets/", $file))),+);
+        Asset { name: $name, kind: $kind, text, tag: entity_tag(text) }
+    }};
+}
 
-/// One of them.
+const CSS: &str = "text/css; charset=utf-8";
+const JS: &str = "text/javascript; charset=utf-8";
+
+#[rustfmt::skip] // One line per file.
+static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
+    asset!(CSS, "pages.css", [
+        "css/base.css",
+    ]),
+    asset!(CSS, "reference.css"),
+    asset!(JS, "charts.js"),
+    asset!(JS, "enter.js"),
+    asset!(JS, "forms.js"),
+    asset!(JS, "morph.js"),
+    asset!(JS, "pages.js"),
+    asset!(JS, "times.js"),
+    asset!(JS, "unsaved.js"),
+    asset!("image/svg+xml", "icon.svg"),
+]);
+
+/// Serves an asset by name.
 pub(super) async fn serve(Path(name): Path<String>, headers: HeaderMap) -> Response {
     let Some(asset) = ASSETS.iter().find(|asset| asset.name == name) else {
         return failed(StatusCode::NOT_FOUND, "file not found");

@@ -106,7 +106,7 @@ impl Look {
         self
     }
 
-    /// The value and label of each case. The first is the default. Each needs a rule in `pages.css`.
+    /// The value and label of each case. The first is the default. Each needs a rule in `base.css`.
     pub(crate) const fn cases(mut self, cases: &'static [(&'static str, &'static str)]) -> Self {
         self.values = Values::Cases;
         self.called(cases)
