@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::schedule::first::{AT_ONCE, HOST_SPACING, SPACING};
+use crate::schedule::scheduler::START_STEP;
 
 /// A site with a usual rate limit: ten requests a second, twenty at once, else 429.
 struct Site {
@@ -117,6 +118,23 @@ fn all_agents_take_a_batch_in_the_same_order() {
     assert_eq!(order((0..20).collect()), order((0..20).rev().collect()));
 }
 
+#[test]
+fn a_slot_at_the_end_of_the_first_interval_starts_at_the_next_start_step() {
+    let interval = secs(16);
+    let mut world = World::new(Limits::default());
+    world.pass(millis(777));
+    let end = world.now.monotonic + interval;
+    let batch = (1..28).map(|n| on_host(n, interval, "site.example.org"));
+    world.on(Input::Assign(batch.collect()));
+    // A newer batch goes first, so monitor 7 waits for its slot.
+    let batch = (28..65).map(|n| on_host(n, interval, "site.example.org"));
+    world.on(Input::Assign(batch.collect()));
+    world.pass(interval + START_STEP);
+    let first = world.starts_of(7)[0];
+    assert_eq!(first.at - first.lateness, end - millis(1));
+    assert_eq!(first.at, end + millis(3));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 30, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -128,6 +146,8 @@ proptest! {
     ) {
         let interval = secs(interval);
         let mut world = World::new(Limits::default());
+        // No check waits for the host's concurrency limit.
+        world.lasts = millis(1);
         let host = |n: u16| format!("h{}.example.org", n % hosts);
         let (mut known, mut added) = (0, Vec::new());
         for (count, pause) in batches {
@@ -138,9 +158,11 @@ proptest! {
             world.on(Input::Assign(batch.collect()));
             world.pass(millis(pause));
         }
-        world.pass(interval);
+        world.pass(interval + START_STEP);
         for (n, at) in added {
-            prop_assert!(world.starts_of(n)[0].at <= at + interval);
+            let first = world.starts_of(n)[0];
+            prop_assert!(first.at - first.lateness < at + interval);
+            prop_assert!(first.lateness < START_STEP);
         }
         let beside = beside_slots(&world, interval);
         let times = |of: Option<u16>| -> Vec<_> {
