@@ -96,6 +96,19 @@ impl UptimeLog {
         marks
     }
 
+    /// The marks to store at shutdown: the end of each unevaluated period that ended after the
+    /// last mark.
+    #[must_use]
+    pub fn closing_marks(&self, all: &HashMap<MonitorId, Judged>) -> Vec<Mark> {
+        let Some(last) = self.last else {
+            return Vec::new();
+        };
+        let evaluated = all.iter().filter(|(_, judged)| **judged == Judged::Yes);
+        evaluated
+            .filter_map(|(id, judged)| self.change(*id, *judged, last))
+            .collect()
+    }
+
     /// What [`Self::marks`] gave is stored. What is gone, or older than is asked for, is forgotten.
     pub fn marked(&mut self, marks: &[Mark], all: &HashMap<MonitorId, Judged>, now: Time) {
         for mark in marks {

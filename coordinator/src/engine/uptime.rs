@@ -23,6 +23,8 @@ use crate::store::{State, StoreError, Stores};
 
 /// How often it is looked whether the agents are back.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long shutdown waits for the store to write the last marks.
+const FINAL_MARK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What is known of the last 90 days. Owners enter incidents, [`mark`] the rest; pages and the API read it.
 #[derive(Clone, Debug, Default)]
@@ -75,9 +77,23 @@ pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyh
         }
     };
     tokio::select! {
-        ended = marking => ended,
-        () = stop.cancelled() => Ok(()),
+        ended = marking => return ended,
+        () = stop.cancelled() => {}
     }
+    // After a store failure or a lost lease, this fails and the outcome is that of a crash.
+    let _ = tokio::time::timeout(FINAL_MARK_TIMEOUT, close_unjudged(&context)).await;
+    Ok(())
+}
+
+/// Stores the end of every unevaluated period that is over. The next start would extend such a
+/// period to the restart, and discard the uptime and downtime since the last mark.
+async fn close_unjudged(context: &EngineContext) -> Result<(), StoreError> {
+    let all = judged(context);
+    let marks = context.uptime.read().closing_marks(&all);
+    if marks.is_empty() {
+        return Ok(());
+    }
+    context.stores.history.mark(&marks).await
 }
 
 /// Restores the past that the in-memory log discarded as too old while the clock was ahead.

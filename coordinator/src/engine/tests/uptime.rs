@@ -1,7 +1,7 @@
 //! Uptime on the whole engine: what incidents say, less what nobody observed.
 
 use vigilmon_common::status_page::PublicStatus;
-use vigilmon_common::uptime::{Span, Uptime};
+use vigilmon_common::uptime::{Span, Uptime, next_mark};
 
 use super::*;
 use crate::engine::uptime::mark;
@@ -81,6 +81,30 @@ async fn down_is_what_the_incident_lasted_and_a_restart_leaves_a_gap() {
     assert_eq!(uptime.span.length() - uptime.observed, gap);
     assert_eq!(uptime.down, lasted + second - gap);
     assert_eq!(uptime.outages, 2);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
+    let world = World::start(MonitorDraft::default()).await;
+    let now = world.scene.now();
+    world.scene.clock.advance(next_mark(now).since(now));
+    assert_eq!(world.status().await.0, Status::Unknown);
+    world.mark().await;
+    for outcome in [UP, down(), down(), UP, UP] {
+        world.scene.clock.advance(secs(5));
+        for agent in 0..REGIONS.len() {
+            world.hear(agent, &outcome).await;
+        }
+    }
+    assert_eq!(world.status().await.0, Status::Up);
+    let lasted = world.scene.only_incident().duration().unwrap();
+    assert!(!lasted.is_zero());
+    assert_eq!(world.uptime().await.down, lasted);
+
+    let world = world.away(secs(300)).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    assert_eq!(world.uptime().await.down, lasted);
     world.scene.stop().await;
 }
 
