@@ -8,6 +8,7 @@
 
 pub mod account;
 pub mod address;
+pub mod annotations;
 pub mod assertion;
 pub mod certificate;
 pub mod cluster;

@@ -124,5 +124,6 @@ pub(super) fn facts_of(monitor: &Monitor) -> MonitorFacts {
         target: monitor.spec.kind.target(),
         labels: monitor.spec.labels.clone(),
         project: monitor.project,
+        annotations: monitor.spec.annotations.clone(),
     }
 }

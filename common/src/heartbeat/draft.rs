@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::schedule::TIME_ZONE_DEFAULT;
 use super::{Cron, EVERY_MIN, HeartbeatSpec, InvalidSchedule, SPAN_MAX, Schedule, Spelling};
+use crate::annotations::AnnotationsDraft;
 use crate::duration;
 use crate::monitor::draft::{Known, common};
 use crate::problem::Problems;
@@ -34,6 +35,8 @@ pub struct HeartbeatDraft {
     pub labels: Option<BTreeMap<String, String>>,
     /// Channels by name or id.
     pub notify: Option<Vec<String>>,
+    /// The description and runbook URL.
+    pub annotations: AnnotationsDraft,
 }
 
 impl HeartbeatDraft {
@@ -51,6 +54,7 @@ impl HeartbeatDraft {
         let severity = common::severity(self.severity.as_ref(), &mut problems);
         let labels = common::labels(self.labels.as_ref(), &mut problems);
         let notify = common::notify(self.notify.as_ref(), known, &mut problems);
+        let annotations = self.annotations.check(&mut problems);
         let (Some(name), Some(schedule)) = (name, schedule) else {
             return Err(problems);
         };
@@ -64,6 +68,7 @@ impl HeartbeatDraft {
             severity,
             labels,
             notify,
+            annotations,
         })
     }
 

@@ -4,7 +4,7 @@ use super::{HeartbeatSpec, Schedule};
 use crate::difference::Field;
 use crate::duration;
 use crate::id::ChannelId;
-use crate::monitor::{labels_field, notify_field};
+use crate::monitor::{description_field, labels_field, notify_field, runbook_field};
 
 /// Every field; none of them is a secret. `channel` names a channel.
 #[must_use]
@@ -26,6 +26,8 @@ pub fn fields(spec: &HeartbeatSpec, channel: &dyn Fn(ChannelId) -> String) -> Ve
         Field::new("severity", spec.severity.to_string()),
         labels_field(&spec.labels),
         notify_field(&spec.notify, channel),
+        description_field(&spec.annotations),
+        runbook_field(&spec.annotations),
     ]
 }
 

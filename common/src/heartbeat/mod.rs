@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::annotations::Annotations;
 use crate::id::{ChannelId, MonitorId, ProjectId};
 use crate::monitor::Severity;
 use crate::name::Name;
@@ -116,6 +117,8 @@ pub struct HeartbeatSpec {
     pub labels: BTreeMap<String, String>,
     /// Channels beside those that the routes pick.
     pub notify: Vec<ChannelId>,
+    /// The description and runbook URL.
+    pub annotations: Annotations,
 }
 
 /// A heartbeat as it is stored: its specification and what only the coordinator knows.

@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use crate::annotations::Annotations;
 use crate::heartbeat::HeartbeatFacts;
 use crate::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use crate::monitor::Severity;
@@ -329,6 +330,8 @@ pub struct MonitorFacts {
     pub target: String,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
+    /// Its description and runbook URL.
+    pub annotations: Annotations,
     /// The project that it belongs to.
     pub project: ProjectId,
 }

@@ -12,17 +12,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use self::bounds::{
-    check_count, check_interval, check_size, check_timeout, cut, note_unknown, sorted, whole_millis,
+    check_count, check_interval, check_size, check_timeout, note_unknown, sorted, whole_millis,
 };
 use super::kind::certificates::ClientCertificate;
 use super::{Kind, KindDraft, MonitorSpec};
 use crate::address::AddressPolicy;
+use crate::annotations::AnnotationsDraft;
 use crate::id::ChannelId;
 use crate::name::{Name, Region};
 use crate::problem::Problems;
 use crate::quorum::Policy;
 
 pub use super::kind::http::HttpDraft;
+pub(crate) use bounds::cut;
 pub use bounds::default_timeout;
 
 /// The interval where the user says nothing.
@@ -71,6 +73,8 @@ pub struct MonitorDraft {
     pub labels: Option<BTreeMap<String, String>>,
     /// Channels by name or id.
     pub notify: Option<Vec<String>>,
+    /// The description and runbook URL.
+    pub annotations: AnnotationsDraft,
 }
 
 /// What a draft may refer to. `None` where it cannot be known here (on an agent, in a stored
@@ -108,6 +112,7 @@ impl MonitorDraft {
         let severity = common::severity(self.severity.as_ref(), &mut problems);
         let labels = common::labels(self.labels.as_ref(), &mut problems);
         let notify = common::notify(self.notify.as_ref(), known, &mut problems);
+        let annotations = self.annotations.check(&mut problems);
         let regional_after = self
             .regional_after
             .map_or(REGIONAL_AFTER_DEFAULT, whole_millis);
@@ -127,6 +132,7 @@ impl MonitorDraft {
             severity,
             labels,
             notify,
+            annotations,
         };
         check_size(&spec, &mut problems);
         problems.or(spec)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::MonitorSpec;
+use crate::annotations::Annotations;
 use crate::difference::Field;
 use crate::duration;
 use crate::id::ChannelId;
@@ -23,6 +24,8 @@ pub fn fields(spec: &MonitorSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<
         Field::new("severity", spec.severity.to_string()),
         labels_field(&spec.labels),
         notify_field(&spec.notify, channel),
+        description_field(&spec.annotations),
+        runbook_field(&spec.annotations),
         Field::new("kind", spec.kind.as_str()),
     ];
     fields.extend(spec.kind.fields());
@@ -39,6 +42,14 @@ pub(crate) fn labels_field(labels: &BTreeMap<String, String>) -> Field {
 pub(crate) fn notify_field(notify: &[ChannelId], channel: &dyn Fn(ChannelId) -> String) -> Field {
     let notify: Vec<String> = notify.iter().map(|id| channel(*id)).collect();
     Field::new("notify", notify.join(","))
+}
+
+pub(crate) fn description_field(annotations: &Annotations) -> Field {
+    Field::new("description", annotations.description().unwrap_or_default())
+}
+
+pub(crate) fn runbook_field(annotations: &Annotations) -> Field {
+    Field::new("runbook_url", annotations.runbook_url().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::num::NonZeroU8;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::annotations::Annotations;
 use crate::id::{ChannelId, MonitorId, ProjectId};
 use crate::name::{Name, Region};
 use crate::problem::InvalidWord;
@@ -24,7 +25,7 @@ mod status_set;
 pub use destination::MovedSecrets;
 pub use draft::{Known, MonitorDraft};
 pub use fields::fields;
-pub(crate) use fields::{labels_field, notify_field};
+pub(crate) use fields::{description_field, labels_field, notify_field, runbook_field};
 pub use kind::*;
 pub use meaning::{Meaning, MeaningBytes};
 pub use status_set::{InvalidStatusSet, StatusSet};
@@ -57,6 +58,8 @@ pub struct MonitorSpec {
     pub labels: BTreeMap<String, String>,
     /// Channels beside those that the routes pick.
     pub notify: Vec<ChannelId>,
+    /// The description and runbook URL.
+    pub annotations: Annotations,
 }
 
 impl MonitorSpec {

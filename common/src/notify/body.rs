@@ -116,6 +116,10 @@ pub struct MonitorPart {
     pub kind: String,
     pub target: Option<String>,
     pub labels: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runbook_url: Option<String>,
 }
 
 /// A reason within an event.
@@ -419,6 +423,8 @@ fn monitor_part(facts: &MonitorFacts) -> MonitorPart {
         kind: facts.kind.clone(),
         target: Some(facts.target.clone()).filter(|target| !target.is_empty()),
         labels: facts.labels.clone(),
+        description: facts.annotations.description().map(str::to_owned),
+        runbook_url: facts.annotations.runbook_url().map(str::to_owned),
     }
 }
 

@@ -12,10 +12,14 @@
 
 use url::Url;
 
-use super::message::{Fact, LABELS, Message};
+use super::message::{DESCRIPTION, Fact, LABELS, Message, RUNBOOK};
 
 /// Longest link that is passed on, in UTF-16 units.
-const LINK_MAX: usize = 1000;
+pub(super) const LINK_MAX: usize = 1000;
+/// Longest runbook link after percent-encoding. It leaves room for the facts in every service.
+const RUNBOOK_LINK_MAX: usize = 2048;
+/// Length limits for the description, tried in order until it fits.
+const DESCRIPTION_LIMITS: [usize; 4] = [FACT_MAX, 600, 300, 60];
 /// Longest title in plain text.
 const TITLE_MAX: usize = 250;
 /// Longest value of a fact, and longest list of labels. Discord accepts 1,024.
@@ -89,21 +93,43 @@ pub(super) fn plain_title(message: &Message) -> String {
     )
 }
 
-/// The facts and labels as lines of plain text that take at most `room` bytes in JSON, line ends
+/// As [`fit`], for text whose line breaks are kept. Blank lines are dropped. `max` is at least 1.
+pub(super) fn fit_lines(text: &str, max: usize, fit: impl Fn(&str, usize) -> String) -> String {
+    let lines = text.lines().filter(|line| !line.trim().is_empty());
+    let escaped: Vec<String> = lines.clone().map(|line| fit(line, usize::MAX)).collect();
+    let whole = escaped.join("\n");
+    if size(&whole) <= max {
+        return whole;
+    }
+    let mut out = String::new();
+    for (line, escaped) in lines.zip(escaped) {
+        let left = max - size(&out);
+        if size(&escaped) + 1 >= left {
+            return out + &fit(&format!("{line}…"), left);
+        }
+        out.push_str(&escaped);
+        out.push('\n');
+    }
+    out
+}
+
+/// As [`fit_facts`], as lines of plain text that take at most `room` bytes in JSON, line ends
 /// included.
-pub(super) fn plain_facts(message: &Message, room: usize) -> Vec<String> {
+pub(super) fn plain_facts(message: &Message, runbook: Option<String>, room: usize) -> Vec<String> {
     // Its two quotes count for the line end.
     let bytes = |fact: &Fact| serde_json::Value::from(fact.to_string()).to_string().len();
-    let facts = fit_facts(message, room, fit_plain, bytes);
+    let facts = fit_facts(message, runbook, room, fit_plain, bytes);
     facts.iter().map(Fact::to_string).collect()
 }
 
-/// The facts and labels, escaped by `fit`, with a total `cost` of at most `room`.
+/// The facts, description and labels, escaped by `fit`, with a total `cost` of at most `room`.
 ///
 /// Long facts are shortened so that they do not displace later ones, and the reason is shortened
-/// last. Labels get the remaining space.
+/// last. The remaining space goes to `runbook`, then to the description, then to the labels.
+/// `runbook` is the link for services that show it as text. It is never shortened or escaped.
 pub(super) fn fit_facts(
     message: &Message,
+    runbook: Option<String>,
     room: usize,
     fit: impl Fn(&str, usize) -> String,
     cost: impl Fn(&Fact) -> usize,
@@ -138,7 +164,22 @@ pub(super) fn fit_facts(
     while total(&facts) > room_for_facts {
         facts.pop();
     }
-    let left = room - total(&facts);
+    let spare = room_for_facts - total(&facts);
+    let runbook = runbook.map(|value| Fact {
+        label: RUNBOOK,
+        value,
+    });
+    let runbook = runbook.filter(|fact| cost(fact) <= spare);
+    let runbook_cost = runbook.as_ref().map_or(0, &cost);
+    let description = message.description.as_deref();
+    if let Some(description) = description.filter(|text| !text.trim().is_empty()) {
+        let mut shortened = DESCRIPTION_LIMITS.into_iter().map(|max| Fact {
+            label: DESCRIPTION,
+            value: fit_lines(description, max, &fit),
+        });
+        facts.extend(shortened.find(|fact| cost(fact) <= spare - runbook_cost));
+    }
+    let left = room - total(&facts) - runbook_cost;
     if has_labels && reserved <= left {
         let fits = |fact: Fact| size(&fact.value) <= FACT_MAX && cost(&fact) <= left;
         let mut shown: Vec<&str> = message.labels.iter().map(String::as_str).collect();
@@ -152,6 +193,7 @@ pub(super) fn fit_facts(
         }
         facts.push(labels(&shown));
     }
+    facts.extend(runbook);
     facts
 }
 
@@ -187,6 +229,16 @@ fn misleads(c: char) -> bool {
 /// A link as it may stand between a service's own brackets; `None` for one that leads nowhere or
 /// is too long to be one of ours.
 pub(super) fn link(text: &str) -> Option<String> {
+    link_within(text, LINK_MAX)
+}
+
+/// The runbook URL in the form of [`link`].
+pub(super) fn runbook_link(message: &Message) -> Option<String> {
+    link_within(message.runbook_url.as_ref()?, RUNBOOK_LINK_MAX)
+}
+
+/// As [`link`], with a limit of `max` units.
+pub(super) fn link_within(text: &str, max: usize) -> Option<String> {
     let url = Url::parse(text).ok()?;
     let is_web = matches!(url.scheme(), "http" | "https");
     let mut link = String::with_capacity(text.len());
@@ -198,7 +250,7 @@ pub(super) fn link(text: &str) -> Option<String> {
             c => link.push(c),
         }
     }
-    (is_web && size(&link) <= LINK_MAX).then_some(link)
+    (is_web && size(&link) <= max).then_some(link)
 }
 
 #[cfg(test)]
@@ -230,6 +282,16 @@ mod tests {
     /// The text as it is sent, with each break shown as `|`.
     fn broken(text: &str) -> String {
         fit(text, 999, |_, _| None).replace(BREAK, "|")
+    }
+
+    #[test]
+    fn several_lines_are_kept_within_any_limit() {
+        let lines = |max| fit_lines("a & b\n\nc\nd e", max, |text, max| fit(text, max, escape));
+        assert_eq!(lines(15), "a &amp; b\nc\nd e");
+        assert_eq!(lines(14), "a &amp; b\nc\nd…");
+        for max in 1..15 {
+            assert!(size(&lines(max)) <= max && lines(max).ends_with('…'));
+        }
     }
 
     #[test]

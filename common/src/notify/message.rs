@@ -31,6 +31,10 @@ pub use super::marker::Marker;
 
 /// The name under which the labels are shown.
 pub(super) const LABELS: &str = "Labels";
+/// The name under which the description is shown.
+pub(super) const DESCRIPTION: &str = "Description";
+/// The name under which the runbook URL is shown.
+pub(super) const RUNBOOK: &str = "Runbook";
 
 /// A message to people.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -44,6 +48,10 @@ pub struct Message {
     /// The labels of the monitor or heartbeat, as `key=value`. They are not a fact, because they
     /// only get the space that the facts and links leave.
     pub labels: Vec<String>,
+    /// The description of the monitor or heartbeat. Like the labels, it never displaces a fact.
+    pub description: Option<String>,
+    /// The runbook URL of the monitor or heartbeat, as the user wrote it.
+    pub runbook_url: Option<String>,
     /// Where more is to be read.
     pub link: Option<String>,
     /// What the link leads to: `incident`, `monitor`.
@@ -129,28 +137,47 @@ impl Message {
         message.labels = labels
             .map(|(key, value)| format!("{key}={value}"))
             .collect();
+        if let Some(monitor) = &data.monitor {
+            message.description.clone_from(&monitor.description);
+            message.runbook_url.clone_from(&monitor.runbook_url);
+        }
         if data.warning.is_some() {
             message.link_to = "monitor";
         }
         message
     }
 
-    /// The facts followed by all labels, for channels that have room for everything.
+    /// The facts followed by the description and all labels, for channels that have room for everything.
     #[must_use]
     pub fn facts_and_labels(&self) -> Vec<Fact> {
         let labels = (!self.labels.is_empty()).then(|| Fact {
             label: LABELS,
             value: self.labels.join(", "),
         });
-        self.facts.iter().cloned().chain(labels).collect()
+        let description = self.description.clone().map(|value| Fact {
+            label: DESCRIPTION,
+            value,
+        });
+        let facts = self.facts.iter().cloned();
+        facts.chain(description).chain(labels).collect()
+    }
+
+    /// The plain text between the title and the links to Vigilmon.
+    pub(super) fn text_lines(&self) -> Vec<String> {
+        let facts = self.facts_and_labels();
+        let runbook = self
+            .runbook_url
+            .iter()
+            .map(|url| format!("{RUNBOOK}: {url}"));
+        facts.iter().map(Fact::to_string).chain(runbook).collect()
     }
 
     /// The message as plain text: the title, a line per fact, the link.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = format!("{}\n\n", self.title);
-        for fact in self.facts_and_labels() {
-            text.push_str(&format!("{fact}\n"));
+        for line in self.text_lines() {
+            text.push_str(&format!("{line}\n"));
         }
         if let Some(link) = &self.link {
             text.push_str(&format!("\n{link}\n"));
@@ -167,6 +194,8 @@ impl Message {
             title,
             facts: Vec::new(),
             labels: Vec::new(),
+            description: None,
+            runbook_url: None,
             link: None,
             link_to: "incident",
             severity: None,

@@ -183,11 +183,9 @@ fn sample_message(body: &Body) -> Message {
 
 /// The variables of a template.
 fn values(body: &Body, message: &Message) -> serde_json::Value {
-    let facts = message.facts_and_labels();
-    let facts: Vec<String> = facts.iter().map(ToString::to_string).collect();
     let mut values = json!(body);
     values["title"] = json!(message.title);
-    values["text"] = json!(facts.join("\n"));
+    values["text"] = json!(message.text_lines().join("\n"));
     values["link"] = json!(message.link);
     values["ack_link"] = json!(message.ack_link);
     values

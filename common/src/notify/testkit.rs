@@ -126,6 +126,7 @@ pub(super) fn incident(scope: Scope) -> Incident {
             target: "https://api.example.com/health".to_owned(),
             labels: BTreeMap::from([("team".to_owned(), "core".to_owned())]),
             project: Default::default(),
+            annotations: Default::default(),
         }),
         named: Vec::new(),
         reason: Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable").with_status(503),
@@ -166,6 +167,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
         target: String::new(),
         labels: BTreeMap::new(),
         project: Default::default(),
+        annotations: Default::default(),
     });
     incident.reason = Reason::new(code, text);
     incident.decided_at = START;
@@ -256,6 +258,10 @@ pub(super) fn hostile() -> impl Strategy<Value = Message> {
         labels: (0..facts.len())
             .map(|n| format!("key{n}={title:.200}"))
             .collect(),
+        description: facts.first().map(|(_, text)| text.clone()),
+        runbook_url: facts
+            .last()
+            .map(|(_, path)| format!("https://wiki.example.org/{path:.1900}")),
         link_to: "incident",
         severity: None,
         ack_link: link.clone(),

@@ -39,6 +39,7 @@ fn incident(scope: Scope, number: u64, started: Time, now: Time) -> Incident {
             target: String::new(),
             labels: BTreeMap::new(),
             project: Default::default(),
+            annotations: Default::default(),
         }),
         Reason::new(ReasonCode::HttpStatus, "503"),
         started,

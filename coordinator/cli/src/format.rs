@@ -112,6 +112,21 @@ pub(crate) fn wrapped_field(label: &str, value: &str) -> Vec<String> {
     wrapped(&field(label, ""), value)
 }
 
+/// The lines for a description and a runbook URL. The URL stays on one line, so that it can be copied.
+pub(crate) fn annotations(description: &str, runbook_url: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    for line in description.lines().filter(|line| !line.trim().is_empty()) {
+        for piece in crate::output::wrapped(line, COLUMNS - INDENT) {
+            let label = if lines.is_empty() { "Description" } else { "" };
+            lines.push(field(label, &piece));
+        }
+    }
+    if !runbook_url.is_empty() {
+        lines.push(field("Runbook", runbook_url));
+    }
+    lines
+}
+
 /// Lines of a sheet about one thing: a label, and pieces of text behind it, as many on a line as 80
 /// columns hold.
 pub(crate) fn filled(

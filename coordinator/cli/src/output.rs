@@ -17,7 +17,7 @@ mod fit;
 mod selected_project;
 
 pub(crate) use csv::csv;
-pub(crate) use fit::{GAP, columns, cut};
+pub(crate) use fit::{GAP, columns, cut, wrapped};
 pub(crate) use selected_project::{select_project, with_selected_project};
 
 /// How data is printed.

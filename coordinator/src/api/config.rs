@@ -261,7 +261,10 @@ impl Reading<'_> {
                 .and_then(|name| self.on.monitors.get(&name));
             let mut below = Problems::none();
             let stored = stored.map(|stored| &stored.spec);
-            let draft = draft_over(&monitor.name, &spec, stored, &mut below);
+            let mut draft = draft_over(&monitor.name, &spec, stored, &mut below);
+            if let Some(stored) = stored {
+                draft.annotations = draft.annotations.or(&stored.annotations);
+            }
             if let Some(stored) = stored
                 && let Some(moved) = moved_secrets(stored, &spec, &draft)
             {
@@ -279,7 +282,11 @@ impl Reading<'_> {
         for (index, heartbeat) in wire.heartbeats.into_iter().enumerate() {
             let spec = heartbeat.spec.unwrap_or_default();
             let mut below = Problems::none();
-            let draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut below);
+            let mut draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut below);
+            let name = Name::parse(&heartbeat.name).ok();
+            if let Some(stored) = name.and_then(|name| self.on.heartbeats.get(&name)) {
+                draft.annotations = draft.annotations.or(&stored.spec.annotations);
+            }
             self.problems
                 .extend_below(&format!("heartbeats[{index}]"), below);
             wanted.heartbeats.push(draft);

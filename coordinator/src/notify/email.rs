@@ -49,6 +49,7 @@ struct MailPage<'a> {
     facts: &'a [Fact],
     link: Option<&'a str>,
     link_to: &'a str,
+    runbook_url: Option<&'a str>,
     ack_link: Option<&'a str>,
 }
 
@@ -149,6 +150,7 @@ impl Mailer {
             facts: &facts,
             link: message.link.as_deref(),
             link_to: message.link_to,
+            runbook_url: message.runbook_url.as_deref(),
             ack_link: message.ack_link.as_deref(),
         };
         let html = page.render().map_err(|error| error.to_string())?;

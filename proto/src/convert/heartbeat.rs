@@ -13,7 +13,7 @@ use vigilmon_common::problem::Problems;
 use super::channel::names_of;
 use super::monitor::severity_from_wire;
 use super::spec::{labels, list, optional_span, text};
-use super::{duration, mask, timestamp};
+use super::{annotations, duration, mask, timestamp};
 use crate::v1;
 use crate::v1::heartbeat_facts::Schedule as FactsSchedule;
 use crate::v1::heartbeat_spec::Schedule as WireSchedule;
@@ -52,6 +52,7 @@ pub fn draft_noting(
         severity: severity_from_wire("severity", wire.severity, problems),
         labels: labels(&wire.labels),
         notify: list(&wire.notify),
+        annotations: wire.annotations(),
     }
 }
 
@@ -111,6 +112,7 @@ pub fn edited_noting(
     }
     let name = text(&after.name).unwrap_or(before.name);
     let mut draft = draft_noting(&name, &after.spec.unwrap_or_default(), problems);
+    draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
     let names_times = |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
     if let Schedule::Every(every) = stored.schedule
         && draft.cron.is_some()
@@ -164,6 +166,8 @@ fn spec_to_wire(
         severity: v1::Severity::from(spec.severity).into(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: names_of(&spec.notify, channel_name),
+        description: spec.annotations.description().map(str::to_owned),
+        runbook_url: spec.annotations.runbook_url().map(str::to_owned),
     }
 }
 

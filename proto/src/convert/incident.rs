@@ -78,6 +78,8 @@ fn subject_to_wire(subject: &Subject) -> v1::incident::Subject {
             kind: facts.kind.clone(),
             target: facts.target.clone(),
             labels: facts.labels.clone().into_iter().collect(),
+            description: facts.annotations.description().map(str::to_owned),
+            runbook_url: facts.annotations.runbook_url().map(str::to_owned),
         }),
         Subject::System(facts) => v1::incident::Subject::System(v1::SystemFacts {
             about: facts.about.clone(),

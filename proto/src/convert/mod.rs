@@ -13,6 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use vigilmon_common::time::Time;
 
+mod annotations;
 pub mod channel;
 pub mod heartbeat;
 pub mod incident;

@@ -16,7 +16,7 @@ use super::spec::{
     keep_secrets_of_kind, kind_draft_from_wire, kind_to_wire, kind_to_wire_masked, labels, list,
     optional_span, text,
 };
-use super::{duration, mask, timestamp};
+use super::{annotations, duration, mask, timestamp};
 use crate::v1;
 use crate::v1::monitor_spec::Kind as WireKind;
 
@@ -58,6 +58,7 @@ pub fn draft_over(
         severity: severity_from_wire("severity", wire.severity, problems),
         labels: labels(&wire.labels),
         notify: list(&wire.notify),
+        annotations: wire.annotations(),
     };
     if let Some(kind) = &mut draft.kind {
         let mut below = Problems::none();
@@ -91,7 +92,9 @@ pub fn edited_noting(
     problems: &mut Problems,
 ) -> MonitorDraft {
     let (name, spec) = merged(open_to_wire(stored), given, mask, problems);
-    draft_over(&name, &spec, Some(stored), problems)
+    let mut draft = draft_over(&name, &spec, Some(stored), problems);
+    draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
+    draft
 }
 
 /// The specification that [`edited`] produces, with `…` for each secret that `given` does not supply.
@@ -212,6 +215,8 @@ fn spec_to_wire(
         severity: v1::Severity::from(spec.severity).into(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: names_of(&spec.notify, channel_name),
+        description: spec.annotations.description().map(str::to_owned),
+        runbook_url: spec.annotations.runbook_url().map(str::to_owned),
         kind: Some(kind_to_wire_masked(&spec.kind)),
     }
 }

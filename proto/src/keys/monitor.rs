@@ -80,6 +80,11 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
             .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
         key("notify", Names(spec!(notify)), "Channels to notify in addition to those that routes select")
             .flag("--notify <CHANNEL>"),
+        key("description", Text(spec!(description)),
+            "Notes for responders, shown in the dashboard and in notifications; up to 1,000 characters")
+            .flag("--description <TEXT>").allow_hyphen(),
+        key("runbook_url", Text(spec!(runbook_url)), "HTTP or HTTPS URL of the runbook, linked from incidents and notifications")
+            .flag("--runbook-url <URL>"),
     ],
     one_of: Some(OneOf::kind(&["http", "tcp", "tls", "ping", "dns", "grpc"])),
 };

@@ -103,6 +103,7 @@ fn monitor(regions: usize) -> Monitor {
             severity: Severity::Critical,
             labels: std::collections::BTreeMap::new(),
             notify: Vec::new(),
+            annotations: Default::default(),
         },
         paused: false,
         created_at: Time::from_secs(BEGIN),

@@ -61,10 +61,11 @@ impl HeartbeatState {
             target: String::new(),
             labels: self.heartbeat.spec.labels.clone(),
             project: self.heartbeat.project,
+            annotations: self.heartbeat.spec.annotations.clone(),
         }
     }
 
-    /// Copies the name, labels and severity to the open incident. Returns whether it changed.
+    /// Copies the subject and severity to the open incident. Returns whether it changed.
     pub(super) fn update_subject(&mut self) -> bool {
         let (subject, severity) = (self.subject(), self.heartbeat.spec.severity);
         let open = self.durable.incidents.open.as_mut();

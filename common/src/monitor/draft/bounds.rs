@@ -124,7 +124,7 @@ pub(in crate::monitor) fn whole_millis(span: Duration) -> Duration {
 }
 
 /// A value as a message repeats it: one line, not too long.
-pub(in crate::monitor) fn cut(text: &str) -> String {
+pub(crate) fn cut(text: &str) -> String {
     /// Longest value that a message repeats, in characters.
     const SHOWN_MAX: usize = 100;
     let clean = |c: char| if c.is_control() { '�' } else { c };

@@ -316,3 +316,53 @@ fn long_details_and_labels_displace_neither_the_reason_nor_the_links() {
         assert_eq!(sent.contains("/ack/token"), service.name != "pagerduty");
     }
 }
+
+fn annotated(description: &str, runbook_url: &str) -> (Message, Body) {
+    let (_, mut body) = labeled([("team".into(), "web".into())]);
+    let monitor = body.data.monitor.as_mut().unwrap();
+    monitor.description = Some(description.to_owned());
+    monitor.runbook_url = Some(runbook_url.to_owned());
+    (Message::render(&body, &BTreeMap::new(), None), body)
+}
+
+#[test]
+fn every_service_shows_the_description_without_mentions_and_links_to_the_runbook() {
+    let (message, body) = annotated("Checkout\nAsk @everyone", "HTTPS://wiki.example.org/ä|b");
+    for service in SERVICES {
+        let sent = requests(service.name, &message, body.clone()).remove(0);
+        for part in [
+            "Checkout\\nAsk @\u{200b}everyone",
+            "Runbook",
+            "https://wiki.example.org/%C3%A4%7Cb",
+        ] {
+            assert!(sent.body.contains(part), "{part}: {}", sent.body);
+        }
+    }
+    let digest = Message::digest(&[body], None, None).to_text();
+    assert!(!digest.contains("Checkout") && !digest.contains("wiki"));
+}
+
+#[test]
+fn the_longest_annotations_displace_neither_the_facts_nor_the_links() {
+    let url = format!("https://wiki.example.org/{}", "a".repeat(1975));
+    let (mut message, body) = annotated(&"界&".repeat(500), &url);
+    message.ack_link = Some("https://example.org/ack/token".to_owned());
+    let reason = message.facts.iter().find(|fact| fact.label == "Reason");
+    let reason = reason.unwrap().value.as_str();
+    for service in SERVICES {
+        let request = requests(service.name, &message, body.clone()).remove(0);
+        let sent = match service.name {
+            "slack" => text(&request, "/text"),
+            _ => request.body,
+        };
+        for part in [
+            reason,
+            url.as_str(),
+            "界",
+            "Labels",
+            "example.org/incidents/",
+        ] {
+            assert!(sent.contains(part), "{service:?} lacks {part}: {sent}");
+        }
+    }
+}

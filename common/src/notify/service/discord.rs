@@ -13,7 +13,7 @@ use url::Url;
 use super::{Place, Reply, Request, Service, Setting, Site, URL, said};
 use crate::notify::chat;
 use crate::notify::delivery::{Answer, FailureKind};
-use crate::notify::message::{Fact, Message};
+use crate::notify::message::{Fact, Message, RUNBOOK};
 
 mod endpoint;
 
@@ -103,29 +103,40 @@ pub fn payload(message: &Message) -> String {
     let title = format!("{} {}", message.marker.sign(), message.title);
     let title = fit(&title, TITLE_MAX);
     let link = |name, link: &Option<String>| Some(field(name, &chat::link(link.as_ref()?)?));
+    // A link that is too long for a field goes in the embed's description.
+    let (runbook, long_runbook) = match chat::runbook_link(message) {
+        Some(link) if link.len() > chat::LINK_MAX => (None, Some(format!("{RUNBOOK}: {link}"))),
+        link => (link, None),
+    };
     let links = [
+        runbook.map(|link| field(RUNBOOK, &link)),
         link("Acknowledge", &message.ack_link),
         link(LINK, &message.link),
     ];
     let reserved: usize = links.iter().flatten().map(Field::size).sum();
-    let room = TOTAL_MAX - chat::size(&title) - reserved;
+    let room =
+        TOTAL_MAX - chat::size(&title) - reserved - long_runbook.as_deref().map_or(0, chat::size);
     // Discord rejects an empty value.
     let value = |text: &str, max| match fit(text, max) {
         value if value.is_empty() => "–".to_owned(),
         value => value,
     };
     let to_field = |fact: &Fact| field(fact.label, &fact.value);
-    let facts = chat::fit_facts(message, room, value, |fact| to_field(fact).size());
+    let facts = chat::fit_facts(message, None, room, value, |fact| to_field(fact).size());
     let facts = facts.iter().take(FIELDS_MAX - links.len());
     let mut fields: Vec<Field> = facts.map(to_field).collect();
     fields.extend(links.into_iter().flatten());
     let fields: Vec<Value> = fields.iter().map(Field::to_json).collect();
+    let mut embed = json!({
+        "title": title,
+        "color": message.marker.rgb(),
+        "fields": fields,
+    });
+    if let Some(text) = long_runbook {
+        embed["description"] = json!(text);
+    }
     json!({
-        "embeds": [{
-            "title": title,
-            "color": message.marker.rgb(),
-            "fields": fields,
-        }],
+        "embeds": [embed],
         "allowed_mentions": { "parse": [] },
     })
     .to_string()

@@ -8,6 +8,7 @@ use super::{Message, Outgoing, Problems, Request, Service, Setting, Settings, UR
 use crate::monitor::Severity;
 use crate::notify::chat;
 use crate::notify::marker::Marker;
+use crate::notify::message::RUNBOOK;
 
 /// ntfy.
 pub static NTFY: Service = Service {
@@ -27,6 +28,7 @@ pub static NTFY: Service = Service {
 
 /// Of a longer message, in bytes, ntfy makes an attachment.
 const MESSAGE_MAX: usize = 4096;
+const BUTTON_URL_MAX: usize = 500;
 const TOPIC_MAX: usize = 64;
 
 fn check(settings: &mut Settings, problems: &mut Problems) {
@@ -54,23 +56,33 @@ fn root_and_topic(url: &str) -> Option<(String, String)> {
 fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     let message = &outgoing.message;
     let (url, topic) = root_and_topic(settings.get(URL)).unwrap_or_default();
+    // A long link in a button could exceed the size limit of the request, so it goes in the text.
+    let (button, in_text) = match chat::runbook_link(message) {
+        Some(link) if link.len() <= BUTTON_URL_MAX => (Some(link), None),
+        link => (None, link),
+    };
     let mut body = json!({
         "topic": topic,
         "title": chat::plain_title(message),
-        "message": chat::plain_facts(message, MESSAGE_MAX).join("\n"),
+        "message": chat::plain_facts(message, in_text, MESSAGE_MAX).join("\n"),
         "priority": priority(message),
     });
     if let Some(link) = message.link.as_deref().and_then(chat::link) {
         body["click"] = json!(link);
     }
+    let mut actions = Vec::new();
     if let Some(link) = message.ack_link.as_deref().and_then(chat::link) {
-        body["actions"] = json!([{
+        actions.push(json!({
             "action": "http",
             "label": "Acknowledge",
             "method": "POST",
             "url": link,
             "clear": true,
-        }]);
+        }));
+    }
+    actions.extend(button.map(|url| json!({ "action": "view", "label": RUNBOOK, "url": url })));
+    if !actions.is_empty() {
+        body["actions"] = json!(actions);
     }
     vec![Request {
         url,

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::monitor::Severity;
 use crate::notify::chat;
-use crate::notify::message::LABELS;
+use crate::notify::message::{DESCRIPTION, LABELS, RUNBOOK};
 use crate::notify::reminders;
 
 /// PagerDuty.
@@ -91,6 +91,10 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
             if let Some(link) = &outgoing.message.link {
                 event["client_url"] = json!(link);
             }
+            let runbook = outgoing.message.runbook_url.as_deref();
+            if let Some(link) = runbook.and_then(|url| chat::link_within(url, usize::MAX)) {
+                event["links"] = json!([{ "href": link, "text": RUNBOOK }]);
+            }
         }
         Request {
             url: settings.url_or(PAGERDUTY.address).to_owned(),
@@ -105,10 +109,17 @@ fn payload(message: &Message, body: &Body) -> Value {
     // An event may have 512 KB, which is enough for all labels.
     let labels = chat::fit(&message.labels.join(", "), usize::MAX, |_, _| None);
     let labels = (!labels.is_empty()).then(|| (LABELS.to_owned(), json!(labels)));
+    let description = message.description.as_ref().map(|text| {
+        let text = chat::fit_lines(text, usize::MAX, |line, max| {
+            chat::fit(line, max, |_, _| None)
+        });
+        (DESCRIPTION.to_owned(), json!(text))
+    });
     let facts = message
         .facts
         .iter()
         .map(|fact| (fact.label.to_owned(), fit(&fact.value)))
+        .chain(description)
         .chain(labels);
     json!({
         "summary": fit(&message.title),

@@ -20,7 +20,7 @@ use super::discord::{self, Endpoint};
 use super::{Place, Reply, Request, Service, Setting, Site, URL, plain_answer};
 use crate::notify::chat;
 use crate::notify::delivery::Answer;
-use crate::notify::message::{Fact, Message};
+use crate::notify::message::{DESCRIPTION, Fact, Message, RUNBOOK};
 
 /// Slack, and what takes the same.
 pub static SLACK: Service = Service {
@@ -113,8 +113,10 @@ pub fn payload(message: &Message) -> String {
     let mut blocks: Vec<Value> = sections(message).iter().map(section).collect();
     let link = link.map(|link| format!("<{link}|View {}>", message.link_to));
     let ack_link = ack_link.map(|link| format!("<{link}|Acknowledge>"));
+    let runbook = runbook_link(message).map(|link| format!("<{link}|{RUNBOOK}>"));
     blocks.extend(
         link.into_iter()
+            .chain(runbook.filter(|link| chat::size(link) <= TEXT_MAX))
             .chain(ack_link)
             .map(|link| section(&Section::Mrkdwn(link))),
     );
@@ -140,8 +142,9 @@ enum Section {
 fn sections(message: &Message) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     // Blocks have no total size limit.
-    for fact in chat::fit_facts(message, usize::MAX, fit, |_| 0) {
-        if is_formatted(&fact.value) {
+    for fact in chat::fit_facts(message, None, usize::MAX, fit, |_| 0) {
+        // In a description, the start of any line could also be read as a quote or a list.
+        if is_formatted(&fact.value) || (fact.label == DESCRIPTION && fact.value.contains('\n')) {
             sections.push(Section::Plain(fact.to_string()));
             continue;
         }
@@ -204,9 +207,15 @@ fn text(message: &Message, title: &str, link: Option<&str>, ack_link: Option<&st
         }
     }
     let cost = |fact: &Fact| 1 + chat::size(&fact.to_string());
-    let facts = chat::fit_facts(message, room, fit_unlinked, cost);
+    // Slack-compatible services may read `/@all` in a URL as a mention.
+    let runbook = runbook_link(message).map(|link| link.replace('@', "%40"));
+    let facts = chat::fit_facts(message, runbook, room, fit_unlinked, cost);
     lines.extend(facts.iter().map(Fact::to_string).chain(links));
     lines.join("\n")
+}
+
+fn runbook_link(message: &Message) -> Option<String> {
+    Some(chat::runbook_link(message)?.replace('&', "&amp;"))
 }
 
 fn fit(text: &str, max: usize) -> String {

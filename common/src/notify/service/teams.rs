@@ -9,6 +9,7 @@ use url::Url;
 use super::{Message, Outgoing, Problems, Request, Service, Setting, Settings, URL};
 use crate::notify::chat;
 use crate::notify::delivery::RateLimit;
+use crate::notify::message::RUNBOOK;
 
 /// Teams.
 pub static TEAMS: Service = Service {
@@ -92,21 +93,24 @@ fn card(message: &Message) -> Value {
         json!({ "type": "RichTextBlock", "inlines": [run] })
     };
     let mut blocks = vec![block(chat::plain_title(message), "bolder")];
-    let facts = chat::plain_facts(message, FACTS_MAX).into_iter();
+    let runbook = chat::runbook_link(message);
+    let room = FACTS_MAX - runbook.as_ref().map_or(0, String::len);
+    let facts = chat::plain_facts(message, None, room).into_iter();
     blocks.extend(facts.map(|line| block(line, "default")));
-    let button = |title: &str, link: &Option<String>| {
-        let url = chat::link(link.as_ref()?)?;
-        Some(json!({ "type": "Action.OpenUrl", "title": title, "url": url }))
+    let button = |title: &str, url: Option<String>| {
+        Some(json!({ "type": "Action.OpenUrl", "title": title, "url": url? }))
     };
-    let open = button(&format!("View {}", message.link_to), &message.link);
-    let buttons = open
-        .into_iter()
-        .chain(button("Acknowledge", &message.ack_link));
+    let link = |link: &Option<String>| chat::link(link.as_ref()?);
+    let buttons = [
+        button(&format!("View {}", message.link_to), link(&message.link)),
+        button(RUNBOOK, runbook),
+        button("Acknowledge", link(&message.ack_link)),
+    ];
     json!({
         "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
         "type": "AdaptiveCard",
         "version": "1.2",
         "body": blocks,
-        "actions": buttons.collect::<Value>(),
+        "actions": buttons.into_iter().flatten().collect::<Value>(),
     })
 }

@@ -124,7 +124,8 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
         line("Acknowledge: ", &message.ack_link),
     ];
     let links: String = links.into_iter().flatten().collect();
-    let facts = chat::plain_facts(message, TEXT_MAX - chat::size(&title) - chat::size(&links));
+    let room = TEXT_MAX - chat::size(&title) - chat::size(&links);
+    let facts = chat::plain_facts(message, chat::runbook_link(message), room);
     let mut body = json!({
         "chat_id": settings.get(CHAT),
         "text": format!("{title}\n{}{links}", facts.join("\n")),

@@ -69,6 +69,10 @@ pub(super) fn optional_fields() -> Vec<Body> {
     let mut bodies = all();
     for Body { data, .. } in &mut bodies {
         data.first_reason = data.reason.clone();
+        if let Some(monitor) = &mut data.monitor {
+            monitor.description = Some("Checkout API".into());
+            monitor.runbook_url = Some("https://example.org/runbook".into());
+        }
         if let Some(warning) = &mut data.warning {
             warning.certificate = Some("example.org".into());
         }
@@ -186,6 +190,8 @@ fn monitor() -> MonitorPart {
         kind: "http".into(),
         target: Some("https://example.org/".into()),
         labels: [].into(),
+        description: None,
+        runbook_url: None,
     }
 }
 

@@ -327,6 +327,8 @@ fn to_json(incident: &v1::Incident) -> Value {
                 "kind": facts.kind,
                 "target": format::text(&facts.target),
                 "labels": labels,
+                "description": facts.description,
+                "runbook_url": facts.runbook_url,
             });
             (monitor, Value::Null)
         }

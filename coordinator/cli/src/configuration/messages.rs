@@ -60,7 +60,7 @@ impl Messages {
             let (name, spec) = self.object("monitors", node, &MONITOR, problems);
             self.wire.monitors.push(v1::Monitor {
                 name,
-                spec: Some(spec),
+                spec: Some(spec.with_explicit_annotations()),
                 ..v1::Monitor::default()
             });
         }
@@ -68,7 +68,7 @@ impl Messages {
             let (name, spec) = self.object("heartbeats", node, &HEARTBEAT, problems);
             self.wire.heartbeats.push(v1::Heartbeat {
                 name,
-                spec: Some(spec),
+                spec: Some(spec.with_explicit_annotations()),
                 ..v1::Heartbeat::default()
             });
         }

@@ -67,7 +67,7 @@ pub(super) fn wrap<const N: usize>(
 }
 
 /// A cell in lines of its column. Only words that are wider than it are broken.
-fn wrapped(text: &str, width: usize) -> Vec<String> {
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     if columns(text) <= width {
         return vec![text.to_owned()];
     }

@@ -26,7 +26,7 @@ mod layout;
 mod untouched;
 
 pub(super) use given::{Given, Sent};
-pub(super) use layout::{Group, Layout, Look, Values, look};
+pub(super) use layout::{ANNOTATIONS, Group, Layout, Look, Values, look};
 
 /// The group of the keys that a layout does not name.
 const MORE: &str = "Advanced";
@@ -537,6 +537,9 @@ impl Way {
         let of_channels = look.is_some_and(|look| look.values == Values::Channels);
         match &key.value {
             ValueType::Text(_) if of_channels => Self::One,
+            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Multiline) => {
+                Self::Area
+            }
             ValueType::Names(_) if of_channels => Self::Several,
             ValueType::Name
             | ValueType::Text(_)

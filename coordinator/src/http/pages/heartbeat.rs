@@ -6,6 +6,7 @@ use askama::Template;
 use axum::extract::{Path, Query, State};
 use bytes::Bytes;
 use serde::Deserialize;
+use vigilmon_common::annotations::Annotations;
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{
     BODIES_KEPT, Heartbeat, HeartbeatStatus, OpenRun, PINGS_KEPT, Ping, RUNS_MAX, View, marks,
@@ -86,6 +87,7 @@ struct HeartbeatPage {
     post_only: bool,
     severity: &'static str,
     labels: Vec<String>,
+    annotations: Annotations,
     uptime: Vec<Figure>,
     runs: Vec<Run>,
     /// Runs in progress that are not listed.
@@ -231,6 +233,7 @@ fn shown(
         post_only: spec.post_only,
         severity: spec.severity.as_str(),
         labels: labels.collect(),
+        annotations: spec.annotations.clone(),
         uptime: read.uptime,
         runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),
         more_runs: view.runs.len().saturating_sub(RUNS_MAX),

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::annotations::AnnotationsDraft;
 use vigilmon_common::heartbeat::{
     Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, HeartbeatSpec, KeptBody,
     LastPing, OpenRun, PingToken, Schedule, Unobserved,
@@ -47,6 +48,8 @@ impl Stored for Heartbeat {
             updated_ms: self.updated_at.as_millis(),
             version: self.version,
             tokens: self.tokens.iter().map(token_message).collect(),
+            description: spec.annotations.description().map(str::to_owned),
+            runbook_url: spec.annotations.runbook_url().map(str::to_owned),
         }
     }
 
@@ -83,6 +86,10 @@ fn spec(m: pb::Heartbeat) -> Result<HeartbeatSpec, Invalid> {
         labels: Some(m.labels.into_iter().collect()),
         notify: Some(notify.collect::<Result<_, Invalid>>()?),
         name: Some(m.name.clone()),
+        annotations: AnnotationsDraft {
+            description: m.description,
+            runbook_url: m.runbook_url,
+        },
     };
     draft.check(&Known::default()).map_err(|problems| {
         let problems = problems.to_string().replace('\n', "; ");

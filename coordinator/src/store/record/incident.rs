@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::annotations::{Annotations, AnnotationsDraft};
 use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{
@@ -10,6 +11,7 @@ use vigilmon_common::incident::{
 };
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{OutcomeKind, Reason};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 
 use super::pb::incident::Subject as SubjectMessage;
@@ -108,6 +110,8 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
             kind: facts.kind.clone(),
             target: facts.target.clone(),
             labels: facts.labels.clone().into_iter().collect(),
+            description: facts.annotations.description().map(str::to_owned),
+            runbook_url: facts.annotations.runbook_url().map(str::to_owned),
         }),
         Subject::System(facts) => SubjectMessage::System(pb::SystemFacts {
             project: project::field(facts.project),
@@ -127,6 +131,7 @@ fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             kind: m.kind,
             target: m.target,
             labels: m.labels.into_iter().collect(),
+            annotations: annotations(m.description, m.runbook_url)?,
         }),
         SubjectMessage::System(m) => Subject::System(SystemFacts {
             project: project::read(&m.project)?,
@@ -135,6 +140,19 @@ fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             affected: m.affected,
         }),
     })
+}
+
+fn annotations(
+    description: Option<String>,
+    runbook_url: Option<String>,
+) -> Result<Annotations, Invalid> {
+    let draft = AnnotationsDraft {
+        description,
+        runbook_url,
+    };
+    let mut problems = Problems::none();
+    let annotations = draft.check(&mut problems);
+    problems.or(annotations).map_err(Invalid::new)
 }
 
 pub(super) fn reason_message(reason: &Reason) -> pb::Reason {

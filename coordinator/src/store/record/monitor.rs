@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::annotations::AnnotationsDraft;
 use vigilmon_common::decide::{Durable, Flapping, Said, Status};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
@@ -89,6 +90,8 @@ fn spec_message(spec: &MonitorSpec) -> pb::Spec {
         labels: spec.labels.clone().into_iter().collect(),
         notify: spec.notify.iter().map(|c| raw(c.as_bytes())).collect(),
         kind: Some(kind_to_wire(&spec.kind).into()),
+        description: spec.annotations.description().map(str::to_owned),
+        runbook_url: spec.annotations.runbook_url().map(str::to_owned),
     }
 }
 
@@ -117,6 +120,10 @@ fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
                 .map(channel)
                 .collect::<Result<_, Invalid>>()?,
         ),
+        annotations: AnnotationsDraft {
+            description: m.description,
+            runbook_url: m.runbook_url,
+        },
     };
     let problems = problems
         .or(())

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_common::annotations::AnnotationsDraft;
 use vigilmon_common::decide::{Durable, Flapping, Said, Status};
 use vigilmon_common::heartbeat::{
     self, Downtime, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method,
@@ -23,6 +24,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::silence::{Schedule, Silence, Window};
 use vigilmon_common::status_page::{
@@ -73,6 +75,13 @@ fn name(kind: &str, n: u64) -> Name {
     Name::parse(&format!("{kind} {n}")).unwrap()
 }
 
+fn annotations() -> AnnotationsDraft {
+    AnnotationsDraft {
+        description: Some("Checkout\nOwned by the web team".to_owned()),
+        runbook_url: Some("https://wiki.example.com/checkout".to_owned()),
+    }
+}
+
 /// A monitor with everything that a record may carry.
 pub(super) fn monitor(n: u64) -> Monitor {
     let draft = MonitorDraft {
@@ -92,6 +101,7 @@ pub(super) fn monitor(n: u64) -> Monitor {
         regions: Some((0..3).map(|n| region(n).to_string()).collect()),
         quorum: Some("2".to_owned()),
         failures: Some(2),
+        annotations: annotations(),
         labels: Some(BTreeMap::from([("team".to_owned(), format!("t{n}"))])),
         notify: Some(vec![channel_id(n).to_string()]),
         ..MonitorDraft::default()
@@ -156,6 +166,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             target: "https://shop.example.com/health?key=…".to_owned(),
             labels: BTreeMap::from([("team".to_owned(), "a".to_owned())]),
             project: Default::default(),
+            annotations: annotations().check(&mut Problems::none()),
         }),
         named: vec![region(0), region(1)],
         reason: reason(),
@@ -249,6 +260,7 @@ pub(super) fn heartbeat(n: u64) -> Heartbeat {
         severity: Some("warning".to_owned()),
         labels: Some(BTreeMap::from([("team".to_owned(), format!("t{n}"))])),
         notify: Some(vec![channel_id(n).to_string()]),
+        annotations: annotations(),
     };
     let token = |digest, until| PingToken {
         digest: [digest; 32],

@@ -93,6 +93,8 @@ pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
         "post_only": spec.post_only,
         "severity": format::severity(spec.severity),
         "labels": labels,
+        "description": spec.description,
+        "runbook_url": spec.runbook_url,
         "notify": spec.notify,
         "paused": heartbeat.paused,
         "last_ping_at": time(&state.last_ping_time),
@@ -231,6 +233,7 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
     if !spec.notify.is_empty() {
         lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
     }
+    lines.extend(format::annotations(spec.description(), spec.runbook_url()));
     if !state.incident.is_empty() {
         lines.push(field("Incident", &state.incident));
     }

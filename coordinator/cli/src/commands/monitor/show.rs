@@ -57,6 +57,8 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
         "regional_after_seconds": format::seconds(format::span(spec.regional_after.as_ref())),
         "severity": format::severity(spec.severity),
         "labels": labels,
+        "description": spec.description,
+        "runbook_url": spec.runbook_url,
         "notify": spec.notify,
         "regions": state.regions.iter().map(region).collect::<Value>(),
         "quorum": {
@@ -193,6 +195,7 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     if !spec.notify.is_empty() {
         lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
     }
+    lines.extend(format::annotations(spec.description(), spec.runbook_url()));
     if !state.incident.is_empty() {
         lines.push(format::field("Incident", &state.incident));
     }

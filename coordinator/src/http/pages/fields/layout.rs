@@ -42,6 +42,8 @@ pub(crate) enum Values {
     /// Names of monitors and heartbeats, perhaps with more around them.
     Watched,
     Colour,
+    /// Text that may have several lines.
+    Multiline,
     /// Any text, with these suggestions.
     Suggested(&'static [&'static str]),
     TimeZones,
@@ -50,6 +52,19 @@ pub(crate) enum Values {
     /// Not a key: radio buttons that select which fields are shown.
     Cases,
 }
+
+/// The description and runbook URL of a monitor or heartbeat.
+pub(crate) const ANNOTATIONS: Group = Group {
+    title: "Description and runbook",
+    looks: &[
+        look("description", "Description")
+            .multiline()
+            .hint("Shown on incidents and in notifications, but never on status pages. Up to 1,000 characters."),
+        look("runbook_url", "Runbook URL")
+            .like("https://wiki.example.com/runbooks/api")
+            .hint("A link to instructions for responding to an incident."),
+    ],
+};
 
 pub(crate) const fn look(path: &'static str, label: &'static str) -> Look {
     Look {
@@ -88,6 +103,11 @@ impl Look {
 
     pub(crate) const fn colour(mut self) -> Self {
         self.values = Values::Colour;
+        self
+    }
+
+    pub(crate) const fn multiline(mut self) -> Self {
+        self.values = Values::Multiline;
         self
     }
 

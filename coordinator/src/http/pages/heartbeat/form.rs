@@ -11,7 +11,7 @@ use vigilmon_proto::v1;
 use super::given::{read, select_schedule};
 use crate::api::heartbeat::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Viewer};
-use crate::http::pages::fields::{Form, Given, Group, Layout, Look, Sent, look};
+use crate::http::pages::fields::{ANNOTATIONS, Form, Given, Group, Layout, Look, Sent, look};
 use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
 use crate::http::pages::heartbeats::path;
 use crate::http::pages::monitor::form::{HEARTBEAT_PATH, kinds};
@@ -62,6 +62,7 @@ macro_rules! layout {
                     title: "",
                     looks: &main_fields($name_hint, $schedule_hint),
                 },
+                ANNOTATIONS,
                 ADVANCED,
             ],
         }
@@ -175,7 +176,7 @@ async fn handle_form(asking: Asking<'_, v1::HeartbeatSpec>, given: Given) -> Pag
     let heartbeat = Some(v1::Heartbeat {
         name: asking.name(&given, &mut problems),
         etag: version(&given).to_string(),
-        spec: Some(spec.clone()),
+        spec: Some(spec.clone().with_explicit_annotations()),
         ..Default::default()
     });
     let saved = if let Some(r#ref) = asking.edited_id() {

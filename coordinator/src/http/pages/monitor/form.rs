@@ -287,7 +287,7 @@ async fn submit(
     let monitor = Some(v1::Monitor {
         name: given.one("name").trim().to_owned(),
         etag: version(given).to_string(),
-        spec: Some(spec),
+        spec: Some(spec.with_explicit_annotations()),
         ..Default::default()
     });
     let saved = match asking.edited_id() {

@@ -1,7 +1,7 @@
 //! How the form of a monitor looks: the usual first, then what is sent, what the answer must be, and when that is an
 //! incident.
 
-use crate::http::pages::fields::{Group, Layout, look};
+use crate::http::pages::fields::{ANNOTATIONS, Group, Layout, look};
 
 const REQUEST: Group = Group {
     title: "Request",
@@ -196,6 +196,7 @@ static TCP: Layout = Layout {
         },
         connection!("tcp", look("tcp.over_tls", "Use TLS").hint("")),
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };
@@ -205,6 +206,7 @@ static TLS: Layout = Layout {
         address!("tls", "mail.example.com:465"),
         connection!("tls"),
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };
@@ -224,6 +226,7 @@ static PING: Layout = Layout {
                 .hint("")
         ),
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };
@@ -251,6 +254,7 @@ static DNS: Layout = Layout {
             look("dns.transport", "Transport").hint("")
         ),
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };
@@ -267,6 +271,7 @@ static GRPC: Layout = Layout {
         ),
         connection!("grpc"),
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };
@@ -290,6 +295,7 @@ static HTTP: Layout = Layout {
         REQUEST,
         ANSWER,
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };
@@ -320,6 +326,7 @@ pub(super) static KEYWORD: Layout = Layout {
         REQUEST,
         ANSWER,
         INCIDENTS,
+        ANNOTATIONS,
         MORE,
     ],
 };

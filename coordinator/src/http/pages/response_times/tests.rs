@@ -132,6 +132,7 @@ fn incident(scope: Scope, named: &[&Region], hours: u32) -> IncidentLog {
         target: String::new(),
         labels: BTreeMap::new(),
         project: Default::default(),
+        annotations: Default::default(),
     };
     let started = now() - HOUR * hours;
     let incident = Incident::new(

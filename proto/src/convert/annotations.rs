@@ -1,0 +1,49 @@
+//! The `description` and `runbook_url` fields of monitors and heartbeats.
+//!
+//! Unlike other fields, an unset one keeps its stored value when the whole specification is replaced,
+//! because older clients never set them.
+
+use vigilmon_common::annotations::{Annotations, AnnotationsDraft};
+
+use crate::v1;
+
+macro_rules! annotated {
+    ($($message:ty),*) => {$(
+        impl $message {
+            /// Replaces an unset `description` or `runbook_url` with an empty string, which clears
+            /// the stored value. For callers that specify the complete settings.
+            #[must_use]
+            pub fn with_explicit_annotations(mut self) -> Self {
+                self.description.get_or_insert_default();
+                self.runbook_url.get_or_insert_default();
+                self
+            }
+
+            pub(super) fn annotations(&self) -> AnnotationsDraft {
+                AnnotationsDraft {
+                    description: self.description.clone(),
+                    runbook_url: self.runbook_url.clone(),
+                }
+            }
+        }
+    )*};
+}
+
+annotated!(v1::MonitorSpec, v1::HeartbeatSpec);
+
+/// The annotations after an update. An unset field is cleared only if the mask lists it explicitly.
+pub(super) fn updated(
+    mut draft: AnnotationsDraft,
+    stored: &Annotations,
+    mask: &[String],
+) -> AnnotationsDraft {
+    for (path, value) in [
+        ("spec.description", &mut draft.description),
+        ("spec.runbook_url", &mut draft.runbook_url),
+    ] {
+        if mask.iter().any(|listed| listed == path) {
+            value.get_or_insert_default();
+        }
+    }
+    draft.or(stored)
+}
