@@ -1,5 +1,6 @@
 // Keeps an open status page up to date, and shows a banner while it cannot. The functions of morph.js are
 // prepended to this script.
+/* global morphChildren */
 
 const root = document.getElementById("page");
 const POLL_EVERY = 30000;
