@@ -1,131 +1,12 @@
-// An open page of the dashboard: hears that something changed, asks for its main part anew, and
-// changes what differs.
+// The entry point of every dashboard page. Scripts only enhance pages that work without them.
 
 import "./charts.js";
 import "./forms.js";
-import { morphChildren } from "./morph.js";
+import { leave, PART, refresh } from "./live.js";
 import { localize, nameZone } from "./times.js";
-import { canSubmit, discardsOtherInput, hasInput, keepingInput, mustStay, reasonFor, showBlocked } from "./unsaved.js";
+import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";
 
-const PART = { "x-vigilmon-part": "1" };
 const main = document.getElementById("main");
-let tag = "";
-let asking = false;
-let askAgain = false;
-let left = new AbortController();
-
-function lost(is) {
-  document.getElementById("lost").hidden = !is;
-  document.body.classList.toggle("lost", is);
-}
-
-function show(html) {
-  const template = document.createElement("template");
-  template.innerHTML = html;
-  keepingInput(() => morphChildren(main, template.content));
-  localize(main);
-  const verdict = main.querySelector("h1");
-  if (verdict) document.title = `${verdict.textContent.trim()} · ${document.body.dataset.titleSuffix}`;
-}
-
-// How many heartbeats are down or late, in the navigation.
-function wrong(count) {
-  if (count === null) return;
-  const shown = document.getElementById("wrong");
-  shown.textContent = count;
-  shown.hidden = count === "0";
-}
-
-// The URL of the page may contain a name that has changed. The action of its form contains the ID.
-function followRename() {
-  const form = main.querySelector("form[data-kept]");
-  if (!form || new URL(form.action).pathname === location.pathname) return false;
-  history.replaceState(null, "", form.action);
-  return true;
-}
-
-// One question at a time; what comes meanwhile is one more.
-async function refresh() {
-  if (asking) {
-    askAgain = true;
-    return;
-  }
-  asking = true;
-  try {
-    do {
-      askAgain = false;
-      const path = location.pathname + location.search;
-      const answer = await fetch(path, { headers: { ...PART, "if-none-match": tag }, cache: "no-store", signal: left.signal });
-      if (answer.status === 404 && followRename()) {
-        askAgain = true;
-        continue;
-      }
-      if ([401, 403, 404].includes(answer.status)) {
-        if (!mustStay()) return location.reload();
-        showBlocked(reasonFor(answer.status));
-        return lost(false);
-      }
-      wrong(answer.headers.get("x-vigilmon-heartbeats"));
-      if (answer.status !== 304) {
-        if (!answer.ok) throw new Error(answer.statusText);
-        tag = answer.headers.get("etag") ?? "";
-        show(await answer.text());
-      }
-      lost(false);
-      showBlocked();
-    } while (askAgain);
-  } catch {
-    lost(!left.signal.aborted);
-  } finally {
-    asking = false;
-  }
-}
-
-// A hidden page listens to nothing: browsers have few connections for each site.
-let stream = null;
-let mark = document.body.dataset.mark;
-
-function listen() {
-  if (stream || document.hidden) return;
-  stream = new EventSource(`${document.body.dataset.stream}?since=${encodeURIComponent(mark)}`);
-  stream.addEventListener("changed", (event) => {
-    mark = event.data;
-    refresh();
-  });
-  stream.addEventListener("ended", reconnect);
-  // A new session may have replaced one that ended.
-  stream.addEventListener("open", () => (document.querySelector("[data-blocked]:not([hidden])") ? refresh() : lost(false)));
-  stream.addEventListener("error", () => {
-    if (stream?.readyState === EventSource.CLOSED) reconnect();
-    else lost(true);
-  });
-}
-
-// The browser does not retry a rejected stream, and does not report the cause. A refresh reveals it.
-function reconnect() {
-  hush();
-  refresh();
-  setTimeout(listen, 5000);
-}
-
-function hush() {
-  stream?.close();
-  stream = null;
-}
-
-// Who sends a form leaves the page. What it still asks then may be refused: signing out is such a form.
-function leave() {
-  hush();
-  left.abort();
-  setTimeout(() => {
-    left = new AbortController();
-    refresh().then(listen);
-  }, 5000);
-}
-
-document.addEventListener("visibilitychange", () => (document.hidden ? hush() : listen()));
-addEventListener("pagehide", hush);
-addEventListener("pageshow", listen);
 
 // Finding while typing; without scripts Enter does it.
 document.addEventListener("input", (event) => {
@@ -161,7 +42,6 @@ document.addEventListener("click", (event) => {
 localize(document);
 nameZone(document.getElementById("zone"));
 setInterval(() => localize(main), 1000);
-listen();
 
 // Run now: each region's answer as it comes.
 document.addEventListener("submit", async (event) => {

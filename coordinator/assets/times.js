@@ -49,5 +49,5 @@ export function localize(root) {
 
 export function nameZone(element) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  if (zone && zone !== "UTC") write(element, `Times are in ${zone}. Hover over a time to see it in UTC.`);
+  if (element && zone && zone !== "UTC") write(element, `Times are in ${zone}. Hover over a time to see it in UTC.`);
 }

@@ -2,21 +2,24 @@
 //!
 //! A stream says only "look again". Its events carry a mark, which a page got with what it shows
 //! and a browser sends back when it connects again: what changed meanwhile is told at once.
+//!
+//! A background tab has no stream. It polls `/live/counts` to keep its title and favicon current.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{Query, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, watch};
+use vigilmon_common::decide::Status;
 use vigilmon_common::project::Project;
 
 use super::guard::{select, user};
-use super::{Pages, failed};
+use super::{Pages, failed, heartbeats};
 use crate::api::{StreamPermit, Viewer};
 use crate::http::UNBUFFERED;
 
@@ -40,6 +43,34 @@ pub(super) struct Since {
 pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
     let number = *ctx.changes().borrow();
     format!("{}-{number}", pages.boot)
+}
+
+/// Takes one pass over the status cache, and queries neither owners nor stores.
+pub(super) fn monitors_down(ctx: &Viewer) -> usize {
+    let statuses = ctx.statuses().read();
+    statuses
+        .values()
+        .filter(|it| it.status == Status::Down)
+        .count()
+}
+
+/// The numbers that a page shows outside its main part: monitors that are down, and heartbeats that
+/// are down or late.
+pub(super) fn count_headers(
+    down: usize,
+    counts: &heartbeats::Counts,
+) -> [(HeaderName, HeaderValue); 2] {
+    let header = |name, count: usize| (HeaderName::from_static(name), HeaderValue::from(count));
+    [
+        header("x-vigilmon-down", down),
+        header("x-vigilmon-heartbeats", heartbeats::wrong(counts)),
+    ]
+}
+
+/// Responds with only the [`count_headers`].
+pub(super) async fn counts(ctx: Viewer) -> Response {
+    let counts = heartbeats::counts(&ctx.heartbeat_statuses().read());
+    count_headers(monitors_down(&ctx), &counts).into_response()
 }
 
 struct Listening {

@@ -50,6 +50,7 @@ mod assets;
 mod channels;
 mod check;
 mod cookie;
+mod favicon;
 mod fields;
 mod form_page;
 mod format;
@@ -79,8 +80,6 @@ mod uptime;
 
 /// A page asks for its main part alone by this header.
 const PART_HEADER: &str = "x-vigilmon-part";
-/// How many heartbeats are down or late: told with a main part, shown in the navigation.
-const WRONG_HEADER: HeaderName = HeaderName::from_static("x-vigilmon-heartbeats");
 /// Pages take everything from here, and nobody else shows them.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
                       connect-src 'self'; img-src 'self' data:; form-action 'self'; \
@@ -144,6 +143,7 @@ pub(super) fn router(
         .merge(account::routes())
         .route("/account/oidc", get(oidc::start))
         .route("/account/oidc/callback", get(oidc::callback))
+        .route("/assets/down.svg", get(favicon::serve))
         .route("/assets/{name}", get(assets::serve))
         .layer(middleware::from_fn_with_state(
             pages.clone(),
@@ -218,6 +218,8 @@ struct Frame {
     open: usize,
     /// How the heartbeats stand.
     heartbeats: heartbeats::Counts,
+    /// The number of monitors that are down, for the title and the favicon.
+    down: usize,
     /// What is shown is as new as this.
     mark: String,
 }
@@ -225,7 +227,9 @@ struct Frame {
 impl Frame {
     /// To be made before anything else is read: what changes afterwards is told to the page.
     fn new(pages: &Pages, ctx: &Viewer, here: &'static str, title: &str) -> Self {
+        let mark = live::mark(pages, ctx);
         let project = ctx.project_settings();
+        let heartbeats = heartbeats::counts(&ctx.heartbeat_statuses().read());
         Self {
             root: pages.base.clone(),
             base: pages.base.link(&project.dashboard_path()),
@@ -240,8 +244,9 @@ impl Frame {
             offers_setup: ctx.has_role(RequiredRole::Operator) && !pages.accounts.has_accounts(),
             projects: switcher::ProjectList::for_menu(ctx),
             open: ctx.incidents(true).len(),
-            heartbeats: heartbeats::counts(&ctx.heartbeat_statuses().read()),
-            mark: live::mark(pages, ctx),
+            heartbeats,
+            down: live::monitors_down(ctx),
+            mark,
         }
     }
 
@@ -288,10 +293,8 @@ impl<S: Sync> FromRequestParts<S> for Wanted {
 impl Wanted {
     /// Answers with the page, or with its main part.
     fn answer(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
-        let mut response = self.rendered(page, main);
-        let wrong = HeaderValue::from(frame.wrong());
-        response.headers_mut().insert(WRONG_HEADER, wrong);
-        response
+        let counts = live::count_headers(frame.down, &frame.heartbeats);
+        (counts, self.rendered(page, main)).into_response()
     }
 
     fn rendered(&self, page: &impl Template, main: &impl Template) -> Response {

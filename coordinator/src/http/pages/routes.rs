@@ -38,6 +38,7 @@ macro_rules! pages {
 pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/" overview::page;
     Get       "/live" live::stream;
+    Get       "/live/counts" live::counts;
 
     Get       "/monitors" overview::redirect;
     Get       "/new/monitor/{sort}" monitor::form::new;

@@ -107,6 +107,7 @@ pub(super) fn frame(may_act: bool) -> Frame {
         projects: Default::default(),
         open: 0,
         heartbeats: [1, 0, 0, 1, 0],
+        down: 0,
         mark: String::new(),
     }
 }
