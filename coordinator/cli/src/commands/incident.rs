@@ -321,15 +321,21 @@ fn to_json(incident: &v1::Incident) -> Value {
     let (monitor, system) = match &incident.subject {
         Some(v1::incident::Subject::Monitor(facts)) => {
             let labels: std::collections::BTreeMap<_, _> = facts.labels.iter().collect();
-            let monitor = json!({
+            let mut monitor = json!({
                 "id": facts.id,
                 "name": facts.name,
                 "kind": facts.kind,
                 "target": format::text(&facts.target),
                 "labels": labels,
-                "description": facts.description,
-                "runbook_url": facts.runbook_url,
             });
+            for (field, value) in [
+                ("description", &facts.description),
+                ("runbook_url", &facts.runbook_url),
+            ] {
+                if let Some(value) = value {
+                    monitor[field] = json!(value);
+                }
+            }
             (monitor, Value::Null)
         }
         Some(v1::incident::Subject::System(facts)) => {
