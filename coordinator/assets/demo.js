@@ -171,6 +171,8 @@ function show(state) {
   showVerdict(...verdict(state.monitors), site(state));
   showDeeds();
   fill(at("monitors"), "monitor-row", state.monitors, (m) => m.name, showMonitor);
+  at("status-page").hidden = !state.status_page;
+  at("status-page").setAttribute("href", state.status_page ?? "");
   at("jobs").hidden = !state.heartbeats.length;
   fill(at("heartbeats"), "heartbeat-row", state.heartbeats, (h) => h.name, showHeartbeat);
   fill(at("incidents"), "incident-row", state.incidents, (i) => i.id, showIncident, "No incidents yet.");

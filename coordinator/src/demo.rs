@@ -18,6 +18,9 @@ use vigilmon_common::name::Region;
 pub mod inbox;
 pub mod job;
 
+/// The demo's monitors that stay up when the site is broken. The demo page omits them.
+pub const UNAFFECTED_MONITORS: [&str; 3] = ["demo-certificate", "demo-grpc", "demo-port"];
+
 /// Regions that it may be broken for at once; more are as good as everywhere.
 const REGIONS_MAX: usize = 100;
 

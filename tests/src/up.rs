@@ -169,6 +169,20 @@ impl Up {
         up
     }
 
+    /// Removes the demo's status page and the monitors that stay up when its site is broken.
+    #[must_use]
+    pub fn with_demo_site_only(self) -> Self {
+        let cli = self.cli();
+        for page in cli.rows(&["status-page", "list"]) {
+            let name = page["name"].as_str().expect("a status page has a name");
+            cli.ok(&["status-page", "remove", name]);
+        }
+        for name in ["demo-certificate", "demo-grpc", "demo-port"] {
+            cli.ok(&["monitor", "remove", name]);
+        }
+        self
+    }
+
     /// Starts it again on the same data and ports, after it has ended.
     pub fn start_again(&mut self, options: &Options) {
         self.process.kill();

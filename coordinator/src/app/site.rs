@@ -4,12 +4,13 @@
 //! the API layer when it is built.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use url::Url;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
+use vigilmon_common::id::StatusPageId;
 
 use crate::api::access::ack::AckAccess;
 use crate::api::access::demo::DemoAccess;
@@ -94,6 +95,8 @@ pub struct Demo {
     pub key: SecretKey,
     /// Notifications that the demo channel received.
     pub inbox: Inbox,
+    /// The demo's status page, once it exists.
+    pub status_page: Arc<OnceLock<StatusPageId>>,
     /// One permit per open event stream.
     pub places: Arc<Semaphore>,
     /// Ends event streams.

@@ -162,6 +162,7 @@ impl Term {
             http: process.http,
             key: key.clone(),
             inbox: self.inbox.clone(),
+            status_page: Arc::default(),
             places: Arc::new(Semaphore::new(PAGES_MAX)),
             stop: stop.clone(),
         });

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::View;
+use vigilmon_common::id::StatusPageId;
 use vigilmon_common::incident::{Incident, Standing, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
@@ -23,8 +24,8 @@ use vigilmon_common::time::Time;
 use super::UNBUFFERED;
 use crate::api::access::demo::DemoAccess;
 pub use crate::app::site::Demo;
-use crate::demo::DemoSite;
 use crate::demo::inbox::Inbox;
+use crate::demo::{DemoSite, UNAFFECTED_MONITORS};
 
 /// Incidents and messages that the page shows.
 const SHOWN_MAX: usize = 20;
@@ -45,6 +46,7 @@ struct DemoPage {
     site: DemoSite,
     site_address: SocketAddr,
     inbox: Inbox,
+    status_page: Arc<OnceLock<StatusPageId>>,
     /// One permit per open event stream.
     places: Arc<Semaphore>,
     stop: CancellationToken,
@@ -57,6 +59,7 @@ pub(super) fn router(demo: Demo) -> Router {
         site: demo.site,
         site_address: demo.site_address,
         inbox: demo.inbox,
+        status_page: demo.status_page,
         places: demo.places,
         stop: demo.stop,
     };
@@ -137,6 +140,8 @@ struct Shown {
     /// The region that the page breaks it for.
     one_region: Option<OneRegion>,
     site: String,
+    /// Relative to the demo page.
+    status_page: Option<String>,
     monitors: Vec<MonitorShown>,
     heartbeats: Vec<HeartbeatShown>,
     incidents: Vec<IncidentShown>,
@@ -265,6 +270,7 @@ async fn shown(demo: &DemoPage) -> Option<Shown> {
     let name = |region: &Region| access.region_name(region);
     let heartbeats = heartbeats(access).await?;
     let monitors = access.monitors().await.ok()?.into_iter();
+    let monitors = monitors.filter(|(it, _)| !UNAFFECTED_MONITORS.contains(&it.spec.name.as_str()));
     let monitors = monitors.map(|(monitor, view)| MonitorShown {
         name: monitor.spec.name.as_str().to_owned(),
         target: monitor.spec.kind.target(),
@@ -276,6 +282,10 @@ async fn shown(demo: &DemoPage) -> Option<Shown> {
     });
     let incidents = access.incidents(false);
     let broken = demo.site.broken();
+    let status_page = demo
+        .status_page
+        .get()
+        .and_then(|id| access.status_page_name(*id));
     Some(Shown {
         broken: broken.everywhere,
         broken_in: broken.regions.iter().map(name).collect(),
@@ -284,6 +294,7 @@ async fn shown(demo: &DemoPage) -> Option<Shown> {
             name: name(&region),
         }),
         site: format!("http://{}", demo.site_address),
+        status_page: status_page.map(|name| format!("status/{name}")),
         monitors: monitors.collect(),
         heartbeats,
         incidents: incidents

@@ -24,7 +24,15 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     scene.watch("shop", &site.url(), &FLAGS);
     let job = ["heartbeat", "add", "job", "--every", "1h"];
     let ping = scene.cli.ok(&[&job[..], &FLAGS].concat());
-    scene.cli.ok(&["status-page", "add", "acme", "--title", "Acme", "--monitors", "shop,job"]);
+    scene.cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "shop,job",
+    ]);
     site.behave(Behaviour::status(503));
     assert_eq!(get(&format!("{}/fail", ping.trim())).unwrap().status, 200);
 
@@ -37,10 +45,19 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     }
     let mail = scene.wait_for_mail("DOWN: ", "(shop)");
     let (text, html) = (mail.text.unwrap(), mail.html.unwrap());
-    assert!(text.contains("Description: @oncall: <b>zebra</b>"), "{text}");
+    assert!(
+        text.contains("Description: @oncall: <b>zebra</b>"),
+        "{text}"
+    );
     assert!(text.contains(&format!("Runbook: {RUNBOOK}")), "{text}");
-    assert!(html.contains("checkout<br>Restart") && !html.contains("<b>"), "{html}");
-    assert!(html.contains("href=\"https://wiki.example.com/zebra"), "{html}");
+    assert!(
+        html.contains("checkout<br>Restart") && !html.contains("<b>"),
+        "{html}"
+    );
+    assert!(
+        html.contains("href=\"https://wiki.example.com/zebra"),
+        "{html}"
+    );
 
     let page = scene.up.url("/status/acme");
     wait::until_true("the status page shows the outages", SOON, || {
@@ -61,7 +78,9 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     drop(live);
 
     for (kind, name, incident) in &incidents {
-        scene.cli.ok(&[kind, "edit", name, "--description", "Edited"]);
+        scene
+            .cli
+            .ok(&[kind, "edit", name, "--description", "Edited"]);
         wait::until_a_command_says("the open incident follows the edit", SOON, || {
             let shown = scene.cli.json(&["incident", "show", incident]);
             shown["monitor"]["description"] == "Edited"
@@ -72,7 +91,10 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     scene.restart();
     for (_, _, incident) in &incidents {
         let shown = scene.cli.json(&["incident", "show", incident]);
-        assert_eq!(annotations(&shown["monitor"]), [Some("Edited"), Some(RUNBOOK)]);
+        assert_eq!(
+            annotations(&shown["monitor"]),
+            [Some("Edited"), Some(RUNBOOK)]
+        );
     }
 }
 
@@ -93,20 +115,38 @@ fn every_interface_sets_keeps_and_clears_annotations() {
     assert!(apply(&exported).contains("no changes"));
 
     for (kind, name, settings, spec) in [
-        ("monitor", "shop", format!("http: {{url: '{url}'}}"), json!({"http": {"url": url}})),
-        ("heartbeat", "job", "every: 1h".to_owned(), json!({"every_seconds": 3600})),
+        (
+            "monitor",
+            "shop",
+            format!("http: {{url: '{url}'}}"),
+            json!({"http": {"url": url}}),
+        ),
+        (
+            "heartbeat",
+            "job",
+            "every: 1h".to_owned(),
+            json!({"every_seconds": 3600}),
+        ),
     ] {
         let expect = |expected: [Option<&str>; 2]| {
-            assert_eq!(annotations(&cli.json(&[kind, "show", name])), expected, "{kind}");
+            assert_eq!(
+                annotations(&cli.json(&[kind, "show", name])),
+                expected,
+                "{kind}"
+            );
         };
         let (list, path) = (format!("{kind}s"), format!("/{kind}s/{name}"));
         let both = [Some(DESCRIPTION), Some(RUNBOOK)];
         assert_eq!(annotations(&rest.get(&path).data(200)["spec"]), both);
         let shown = cli.ok(&[kind, "show", name]);
-        assert!(shown.contains("checkout\n                Restart"), "{shown}");
+        assert!(
+            shown.contains("checkout\n                Restart"),
+            "{shown}"
+        );
 
         // A client that does not know the fields replaces the whole specification.
-        let configuration = json!({"configuration": {list.as_str(): [{"name": name, "spec": spec}]}});
+        let configuration =
+            json!({"configuration": {list.as_str(): [{"name": name, "spec": spec}]}});
         rest.post("/config/apply", &configuration).data(200);
         expect(both);
 
@@ -114,11 +154,17 @@ fn every_interface_sets_keeps_and_clears_annotations() {
         let submit = |typed: &[(&str, &str)]| editor.send_form(&form, &editor.look(&form), typed);
         let etag = rest.get(&path).data(200)["etag"].clone();
         let as_a_browser_sends_it = DESCRIPTION.replace('\n', "\r\n");
-        assert_eq!(submit(&[("description", &as_a_browser_sends_it)]).status, 303);
+        assert_eq!(
+            submit(&[("description", &as_a_browser_sends_it)]).status,
+            303
+        );
         assert_eq!(rest.get(&path).data(200)["etag"], etag);
         let rejected = submit(&[("runbook_url", "javascript:alert(1)")]);
         assert!(rejected.body.contains("id=\"runbook_url-wrong\""));
-        assert_eq!(submit(&[("description", "a\r\nb"), ("runbook_url", "")]).status, 303);
+        assert_eq!(
+            submit(&[("description", "a\r\nb"), ("runbook_url", "")]).status,
+            303
+        );
         expect([Some("a\nb"), None]);
 
         let patch = json!({"spec": {"description": null, "runbook_url": RUNBOOK}});
@@ -128,7 +174,15 @@ fn every_interface_sets_keeps_and_clears_annotations() {
         let keys = rest.patch(&path, &invalid).invalid_keys();
         assert_eq!(keys, ["spec.description", "spec.runbook_url"]);
 
-        cli.ok(&[kind, "edit", name, "--description", "- first", "--runbook-url", ""]);
+        cli.ok(&[
+            kind,
+            "edit",
+            name,
+            "--description",
+            "- first",
+            "--runbook-url",
+            "",
+        ]);
         expect([Some("- first"), None]);
         apply(&format!("{list}:\n  - {{name: {name}, {settings}}}\n"));
         expect([None, None]);

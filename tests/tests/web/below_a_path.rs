@@ -25,6 +25,7 @@ impl Scene {
         let port = ports::free();
         let public = format!("http://127.0.0.1:{port}/status");
         let up = Up::start(&Options::new().args(&["--demo", "--public-url", &public]));
+        let up = up.with_demo_site_only();
         Self { up, port }
     }
 

@@ -35,7 +35,7 @@ fn is_down(up: &Up) -> usize {
 
 #[test]
 fn a_newcomer_sees_the_site_break_be_explained_and_mend_without_a_reload() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     wait::until_true("both monitors are up", SOON, || {
@@ -93,7 +93,7 @@ fn a_newcomer_sees_the_site_break_be_explained_and_mend_without_a_reload() {
 
 #[test]
 fn one_region_that_fails_alone_is_shown_as_that() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     wait::until_true("both monitors are up", SOON, || {

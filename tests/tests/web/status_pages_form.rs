@@ -62,7 +62,7 @@ fn heading_is(browser: &Browser, what: &str) {
 
 #[test]
 fn a_newcomer_names_a_page_and_stands_before_its_url() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.press("nav a[href$='/publish/pages']");
@@ -122,7 +122,7 @@ fn a_newcomer_names_a_page_and_stands_before_its_url() {
 
 #[test]
 fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/new/status-page"));
@@ -187,7 +187,7 @@ fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
 
 #[test]
 fn who_edits_too_late_sees_what_saving_would_change() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     make(&up, &browser, "Acme");
@@ -223,7 +223,7 @@ fn who_edits_too_late_sees_what_saving_would_change() {
 
 #[test]
 fn readers_are_told_something_and_viewers_cannot() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     make(&up, &browser, "Acme");
@@ -274,7 +274,7 @@ fn readers_are_told_something_and_viewers_cannot() {
 
 #[test]
 fn its_pages_and_the_navigation_fit_a_phone() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
+    let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/publish/pages"));

@@ -68,8 +68,8 @@ pub(crate) struct UpArgs {
         value_delimiter = ','
     )]
     references: Vec<String>,
-    /// Run the demo: a sample site and job, their monitors, an inbox channel, and a page where you
-    /// can break and fix the site
+    /// Run the demo: a sample site and job, their monitors, a status page, an inbox channel, and a
+    /// page where you can break and fix the site
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_DEMO")]
     demo: bool,
     /// Configuration files or directories to apply at startup, as with `vigilmon apply`
@@ -206,8 +206,9 @@ async fn serve(
         return Ok(None);
     };
     let started = start_agents(&app, &regions, &addresses, references, &clock, &agents).await?;
-    if let Some(demo) = &app.demo {
-        let job = demo::prepare(demo).await?;
+    if let Some(demo) = &app.demo
+        && let Some(job) = Box::pin(demo::prepare(&app, demo)).await?
+    {
         let run = job.run(SharedClock::clone(&clock), agents.stop_token());
         agents.spawn("demo job", Policy::BestEffort, run);
     }

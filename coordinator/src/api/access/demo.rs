@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use vigilmon_common::decide;
 use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
@@ -13,7 +13,7 @@ use vigilmon_common::name::Region;
 use crate::engine::CommandError;
 
 access! {
-    /// Reads monitors, heartbeats, incidents and region names.
+    /// Reads monitors, heartbeats, incidents, and the names of regions and status pages.
     pub(crate) struct DemoAccess;
 }
 
@@ -52,6 +52,11 @@ impl DemoAccess {
 
     pub(crate) fn region_name(&self, region: &Region) -> String {
         self.engine().directory().read().display_name(region)
+    }
+
+    pub(crate) fn status_page_name(&self, id: StatusPageId) -> Option<String> {
+        let found = self.engine().status_page(&id.to_string()).ok()?;
+        Some(found.page.slug.to_string())
     }
 
     /// The region whose ID sorts last.

@@ -1,99 +1,93 @@
-//! What the demonstration sets up: two monitors on its site, a job with its heartbeat, and an
-//! inbox as channel. A second start finds them again.
+//! Creates the demo's monitors, heartbeat, inbox channel and status page.
+//!
+//! Every start creates what is missing. A resource that cannot be created, for example because its
+//! name is taken, is skipped with a warning.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use vigilmon_common::annotations::AnnotationsDraft;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft};
-use vigilmon_common::monitor::MonitorSpec;
-use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::ChannelKind;
+use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
+use vigilmon_coordinator::app::App;
 use vigilmon_coordinator::demo::job::DemoJob;
 use vigilmon_coordinator::engine::{Actor, CommandError};
 use vigilmon_coordinator::http::demo::Demo;
-use vigilmon_proto::convert::monitor::edited;
-use vigilmon_proto::v1;
 
-/// How often the demonstration's site is checked.
-const EVERY: Duration = Duration::from_secs(2);
+use crate::output;
+
+mod monitors;
+
 const CHANNEL: &str = "demo-inbox";
 const HEARTBEAT: &str = "demo-job";
-/// How often its job must ping: it runs more than twice as often, so one run may fail unheard.
-const PINGED_EVERY: Duration = Duration::from_secs(10);
+/// The job runs more than twice as often, so a single failed run does not open an incident.
+const PING_INTERVAL: Duration = Duration::from_secs(10);
+/// The second name is used if the first is taken or conflicts with the public URL.
+const STATUS_PAGE_NAMES: [&str; 2] = ["demo", "demo-status"];
 
-/// Makes what is missing, points the monitors to where the site is served now, and returns the
-/// job, to be started.
-pub(super) async fn prepare(demo: &Demo) -> anyhow::Result<DemoJob> {
-    let name = Name::parse(CHANNEL)?;
-    let by = Actor::coordinator();
-    let made = demo
+/// A monitor or heartbeat on the status page.
+struct Entry {
+    id: MonitorId,
+    group: &'static str,
+    public_name: &'static str,
+}
+
+/// Creates the demo's resources and returns its job, unless the job has no heartbeat.
+pub(super) async fn prepare(app: &App, demo: &Demo) -> anyhow::Result<Option<DemoJob>> {
+    let (by, name) = (Actor::coordinator(), Name::parse(CHANNEL)?);
+    let inbox = demo
         .engine
-        .create_channel(by, name, ChannelKind::Inbox, None)
-        .await;
-    kept_if_there(made.map(drop))?;
-    let base = format!("http://{}", demo.site_address);
-    monitors(demo, &base).await?;
-    let heartbeat = heartbeat(demo).await?;
+        .create_channel(by, name, ChannelKind::Inbox, None);
+    match inbox.await {
+        Ok(_) | Err(CommandError::Exists { .. }) => {}
+        Err(error) => return Err(error.into()),
+    }
+    let mut entries = Vec::new();
+    for monitor in monitors::all(app, demo.site_address) {
+        let saved = monitor.save(&demo.engine).await;
+        entries.extend(or_warn("monitor", saved).flatten());
+    }
+    let heartbeat = or_warn("heartbeat", heartbeat(demo).await);
+    entries.extend(heartbeat.as_ref().map(|heartbeat| Entry {
+        id: heartbeat.id,
+        group: "Backend",
+        public_name: "Order export",
+    }));
+    if let Some(page) = or_warn("status page", status_page(demo, &entries).await) {
+        demo.status_page.get_or_init(|| page.id);
+    }
+    let Some(heartbeat) = heartbeat else {
+        return Ok(None);
+    };
     let ping_url = demo
         .ping_url(&heartbeat)
         .with_context(|| format!("cannot decrypt the ping URL of {HEARTBEAT}"))?;
-    DemoJob::new(base, ping_url)
+    DemoJob::new(format!("http://{}", demo.site_address), ping_url).map(Some)
 }
 
-async fn monitors(demo: &Demo, base: &str) -> anyhow::Result<()> {
-    let api = HttpDraft {
-        url: Some(format!("{base}/health")),
-        json: Some(vec!["$.status == \"ok\"".to_owned()]),
-        ..HttpDraft::default()
-    };
-    let shop = HttpDraft {
-        url: Some(base.to_owned()),
-        ..HttpDraft::default()
-    };
-    for (name, http) in [("demo-api", api), ("demo-shop", shop)] {
-        let draft = MonitorDraft {
-            name: Some(name.to_owned()),
-            kind: Some(http.clone().into()),
-            every: Some(EVERY),
-            ..MonitorDraft::default()
-        };
-        let made = demo
-            .engine
-            .create_monitor(Actor::coordinator(), draft)
-            .await;
-        if matches!(made, Err(CommandError::Exists { .. })) {
-            let moved = v1::MonitorSpec {
-                kind: Some(v1::monitor_spec::Kind::Http(v1::HttpSpec {
-                    url: http.url.unwrap_or_default(),
-                    ..v1::HttpSpec::default()
-                })),
-                ..v1::MonitorSpec::default()
-            };
-            let moved = v1::Monitor {
-                spec: Some(moved),
-                ..v1::Monitor::default()
-            };
-            let edit =
-                move |stored: &MonitorSpec| edited(stored, &moved, &["spec.http.url".to_owned()]);
-            demo.engine
-                .update_monitor(Actor::coordinator(), name, None, edit)
-                .await?;
-        } else {
-            kept_if_there(made.map(drop))?;
-        }
-    }
-    Ok(())
+/// The public URL of the demo's status page, if it has one.
+pub(super) fn status_page_url(app: &App) -> Option<String> {
+    let id = app.demo.as_ref()?.status_page.get()?;
+    let found = app.engine.status_page(&id.to_string()).ok()?;
+    Some(found.page.url(app.public_url.as_str()))
 }
 
 async fn heartbeat(demo: &Demo) -> Result<Arc<Heartbeat>, CommandError> {
-    if let Ok(there) = demo.engine.heartbeat(HEARTBEAT) {
-        return Ok(there);
+    if let Ok(existing) = demo.engine.heartbeat(HEARTBEAT) {
+        return Ok(existing);
     }
     let draft = HeartbeatDraft {
         name: Some(HEARTBEAT.to_owned()),
-        every: Some(PINGED_EVERY),
+        every: Some(PING_INTERVAL),
+        labels: Some(monitors::labels("data")),
+        annotations: AnnotationsDraft {
+            description: Some("A job that requests the demo site every 4 seconds.".to_owned()),
+            runbook_url: None,
+        },
         ..HeartbeatDraft::default()
     };
     let token = demo.new_ping_token();
@@ -102,9 +96,35 @@ async fn heartbeat(demo: &Demo) -> Result<Arc<Heartbeat>, CommandError> {
         .await
 }
 
-fn kept_if_there(made: Result<(), CommandError>) -> Result<(), CommandError> {
-    match made {
-        Err(CommandError::Exists { .. }) => Ok(()),
-        other => other,
+/// Finds or creates the status page. A page that shows none of `entries` belongs to the user.
+async fn status_page(demo: &Demo, entries: &[Entry]) -> Result<StatusPage, CommandError> {
+    let is_demo = |id: MonitorId| entries.iter().any(|entry| entry.id == id);
+    for name in STATUS_PAGE_NAMES {
+        if let Ok(found) = demo.engine.status_page(name)
+            && found.page.entries.iter().any(|it| is_demo(it.watched))
+        {
+            return Ok(found.page.clone());
+        }
     }
+    let create = |name: &str| {
+        let entry = |it: &Entry| format!("{}/{}={}", it.group, it.id, it.public_name);
+        let draft = StatusPageDraft {
+            slug: name.to_owned(),
+            title: "Demo Shop".to_owned(),
+            monitors: entries.iter().map(entry).collect(),
+            ..StatusPageDraft::default()
+        };
+        demo.engine
+            .save_status_page(Actor::coordinator(), draft, None)
+    };
+    let [preferred, fallback] = STATUS_PAGE_NAMES;
+    match create(preferred).await {
+        Ok(page) => Ok(page),
+        Err(_) => create(fallback).await,
+    }
+}
+
+fn or_warn<T>(what: &str, result: Result<T, CommandError>) -> Option<T> {
+    let warn = |error| output::note(&format!("warning: skipped a demo {what}: {error}"));
+    result.map_err(warn).ok()
 }

@@ -31,6 +31,9 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
     if app.demo.is_some() {
         lines.extend(row("Demo", &format!("{public}/demo")));
     }
+    if let Some(url) = super::demo::status_page_url(app) {
+        lines.extend(row("Status page", &url));
+    }
     lines.extend(row("Dashboard", &format!("{public}/")));
     lines.extend(sign_in(app, target));
     lines.extend(row("gRPC", &grpc));

@@ -1,0 +1,91 @@
+//! The resources that `vigilmon up --demo` creates.
+
+use std::collections::BTreeSet;
+
+use vigilmon_tests::background::get;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::target::Target;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::scene::SOON;
+
+fn run(cli: &Cli, line: &str) -> String {
+    cli.ok(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn wait_for_banner(up: &mut Up, page: &str) {
+    let line = format!("Status page    {}\n", up.url(page));
+    wait::until_true("the banner links to the status page", SOON, || {
+        up.process().log().contains(&line)
+    });
+}
+
+#[test]
+fn the_demo_has_a_status_page_and_several_check_types_and_keeps_edits() {
+    let options = Options::new().args(&["--demo"]);
+    let mut up = Up::start(&options);
+    wait_for_banner(&mut up, "/status/demo");
+    let cli = up.cli();
+    let monitors = || cli.rows(&["monitor", "list"]);
+    wait::until_a_command_says("all monitors are up", SOON, || {
+        monitors().iter().all(|monitor| monitor["status"] == "up")
+    });
+    let created = monitors();
+    let kinds: BTreeSet<_> = created
+        .iter()
+        .filter_map(|it| it["kind"].as_str())
+        .collect();
+    assert_eq!(kinds, BTreeSet::from(["grpc", "http", "tcp", "tls"]));
+    assert!(created.iter().all(|it| it["labels"]["team"].is_string()));
+    assert_eq!(created[0]["runbook_url"], up.url("/demo#runbook"));
+    let page = get(&up.url("/status/demo")).unwrap().body;
+    assert!(page.contains("Website") && page.contains("Order export"));
+    let state = get(&up.url("/demo/state")).unwrap().body;
+    assert!(state.contains("\"status_page\":\"status/demo\""), "{state}");
+
+    run(
+        &cli,
+        "monitor edit demo-api --description Mine --label team=mine",
+    );
+    run(&cli, "status-page edit demo --title Mine");
+    up.stop();
+    up.start_again(&options);
+    let kept = monitors();
+    assert_eq!(kept.len(), created.len());
+    assert_eq!(kept[0]["description"], "Mine");
+    assert_eq!(kept[0]["labels"], serde_json::json!({"team": "mine"}));
+    let pages = cli.rows(&["status-page", "list"]);
+    assert_eq!(pages.len(), 1);
+    assert_eq!(pages[0]["title"], "Mine");
+}
+
+#[test]
+fn the_demo_completes_its_older_monitors_and_leaves_those_of_the_user_alone() {
+    let (mut up, own) = (Up::start(&Options::new()), Target::start());
+    let (cli, url) = (up.cli(), own.url());
+    let address = url.split('/').nth(2).unwrap();
+    for line in [
+        format!("monitor add demo-api --http http://{address}/health"),
+        format!("monitor add demo-port --tcp {address}"),
+        format!("monitor add demo-job --tcp {address}"),
+        "heartbeat add demo-grpc --every 1h".to_owned(),
+        "status-page add demo --title Own --monitors demo-port".to_owned(),
+    ] {
+        run(&cli, &line);
+    }
+    up.stop();
+    up.start_again(&Options::new().args(&["--demo"]));
+    wait_for_banner(&mut up, "/status/demo-status");
+
+    let api = cli.json(&["monitor", "show", "demo-api"]);
+    assert_eq!(api["labels"]["env"], "demo");
+    assert_ne!(api["target"], format!("http://{address}/health"));
+    assert_eq!(
+        cli.json(&["monitor", "show", "demo-port"])["target"],
+        address
+    );
+    assert_eq!(cli.json(&["status-page", "show", "demo"])["title"], "Own");
+    let page = get(&up.url("/status/demo-status")).unwrap().body;
+    assert!(page.contains("Certificate") && !page.contains("Network"));
+}
