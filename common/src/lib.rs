@@ -50,6 +50,7 @@ pub mod storage;
 pub mod text;
 pub mod time;
 pub mod time_input;
+pub mod trace;
 pub mod uptime;
 pub mod vote;
 pub mod warning;

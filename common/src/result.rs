@@ -1,5 +1,6 @@
 //! Results: what one check of one agent saw, and the key under which it is stored once.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::certificate::Expiry;
@@ -7,6 +8,7 @@ use crate::id::{AgentId, MonitorId};
 use crate::monitor::Meaning;
 use crate::outcome::Outcome;
 use crate::time::Time;
+use crate::trace::CheckTrace;
 
 /// Which run of a monitor on an agent a result belongs to. With monitor and agent it is the
 /// result's natural key: storing it twice is harmless.
@@ -88,4 +90,6 @@ pub struct CheckResult {
     /// Of the certificates that the check took, the one that ends first. It is decided on when the
     /// result comes; stores do not keep it.
     pub certificate: Option<Expiry>,
+    /// What the check reached. It is not stored with the result, and older agents do not send it.
+    pub trace: Option<Arc<CheckTrace>>,
 }

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::certificate::Expiry;
@@ -9,6 +10,7 @@ use vigilmon_common::monitor::CAPABILITIES;
 use vigilmon_common::outcome::{Outcome, Reason};
 use vigilmon_common::result::{Observation, Phases};
 use vigilmon_common::schedule::CheckSpec;
+use vigilmon_common::trace::CheckTrace;
 
 /// What one check saw. When it started is the runner's to say.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -23,6 +25,8 @@ pub struct Checked {
     pub observation: Option<Box<Observation>>,
     /// Of the certificates that it took, the one that ends first.
     pub certificate: Option<Expiry>,
+    /// What it reached, whatever the outcome.
+    pub trace: Option<Arc<CheckTrace>>,
     /// The addresses that it tried, where none of them answered at all.
     pub unanswered: Vec<IpAddr>,
 }
@@ -37,6 +41,7 @@ impl Checked {
             phases: Phases::default(),
             observation: None,
             certificate: None,
+            trace: None,
             unanswered: Vec::new(),
         }
     }

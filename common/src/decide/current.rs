@@ -24,7 +24,7 @@ const SAVE_INTERVAL: Duration = Duration::from_mins(5);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct ReasonChanges {
     is_unsaved: bool,
-    is_unpublished: bool,
+    pub(super) is_unpublished: bool,
     saves: u8,
     pub(super) saved_at: Time,
 }
@@ -107,8 +107,8 @@ impl MonitorState {
         self.unsaved |= self.reason_changes.take_save(is_new_cause, now);
     }
 
-    /// Whether the open incident's reason has changed since the last call. Not every change is
-    /// committed, so the caller must publish the incident to its readers.
+    /// Whether the open incident's reason or snapshot has changed since the last call. Not every
+    /// change is committed, so the caller must publish the incident to its readers.
     pub fn take_reason_change(&mut self) -> bool {
         std::mem::take(&mut self.reason_changes.is_unpublished)
     }

@@ -34,17 +34,20 @@ impl MonitorState {
 
     /// The current votes, as evidence without a decision.
     pub(super) fn votes(&self, now: Time) -> Evidence {
-        let places = 0..self.regions.len();
         Evidence {
             rule: String::new(),
             policy: self.rules.policy.to_string(),
             required: self.rules.quorum.required(),
             otherwise: String::new(),
-            regions: places
-                .map(|place| self.region_evidence(place, now))
-                .collect(),
+            regions: self.region_votes(now),
             heartbeat: None,
         }
+    }
+
+    pub(super) fn region_votes(&self, now: Time) -> Vec<RegionEvidence> {
+        (0..self.regions.len())
+            .map(|place| self.region_evidence(place, now))
+            .collect()
     }
 
     fn region_evidence(&self, place: usize, now: Time) -> RegionEvidence {
@@ -321,6 +324,7 @@ fn agent_evidence(voter: &Voter, now: Time) -> AgentEvidence {
         age: streak.map_or(Duration::ZERO, |streak| now.since(streak.started)),
         run_started: streak.map(|streak| streak.run_started),
         run_length: streak.map_or(0, |streak| streak.run_length),
+        trace: streak.and_then(|streak| streak.trace.clone()),
     }
 }
 

@@ -28,6 +28,7 @@ impl MonitorState {
                     break;
                 }
             }
+            self.update_snapshot(now);
         }
         self.outvoted = self.find_outvoted();
         self.settle(now, effects);

@@ -45,6 +45,7 @@ mod rounds;
 mod rules;
 mod saved;
 mod scope;
+mod snapshot;
 mod summary;
 mod times;
 mod view;
@@ -88,6 +89,7 @@ pub struct MonitorState {
     /// What is durable changed without a transition.
     unsaved: bool,
     reason_changes: current::ReasonChanges,
+    pending_change: Option<Box<snapshot::PendingChange>>,
     round: Option<Round>,
     recovery: Option<Round>,
     /// Makes nonces differ.
@@ -169,6 +171,7 @@ impl MonitorState {
             is_replaying: false,
             unsaved: false,
             reason_changes: current::ReasonChanges::NONE,
+            pending_change: None,
             round: None,
             recovery: None,
             asks: 0,
@@ -303,6 +306,9 @@ impl MonitorState {
         for at in self.durable.flapping.times() {
             *at = at.moved(by_millis);
             self.unsaved = true;
+        }
+        if let Some(pending) = &mut self.pending_change {
+            pending.since = pending.since.moved(by_millis);
         }
         if let Some(slow) = &mut self.durable.warned.degraded {
             slow.since = slow.since.moved(by_millis);

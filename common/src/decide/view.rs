@@ -90,6 +90,8 @@ pub struct View {
     pub certificate_expires_at: Option<Time>,
     /// Whose certificate that is. Empty for the server certificate of the monitor's own target.
     pub certificate_name: String,
+    /// While the monitor is flapping, how long it must stay up before an incident is resolved.
+    pub flap_hold: Option<Duration>,
 }
 
 /// How a region stands on a monitor.
@@ -141,6 +143,7 @@ impl MonitorState {
             regions: places.map(|place| self.region_view(place, now)).collect(),
             certificate_expires_at: self.certificate_expires_at(),
             certificate_name: self.certificate_name().to_owned(),
+            flap_hold: Some(self.flap_hold(now)).filter(|hold| !hold.is_zero()),
         }
     }
 

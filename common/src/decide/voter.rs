@@ -9,6 +9,7 @@
 //! It does not order results (its caller drops those that started before the newest), and it does
 //! not know other agents: what a region votes is [`super::region`].
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::rules::Rules;
@@ -18,6 +19,7 @@ use crate::name::Region;
 use crate::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use crate::result::CheckResult;
 use crate::time::Time;
+use crate::trace::CheckTrace;
 use crate::vote::SummaryEntry;
 
 /// How long the votes of an agent without a session still count.
@@ -38,6 +40,7 @@ pub(super) struct Streak {
     pub(super) took: Option<Duration>,
     pub(super) kind: OutcomeKind,
     pub(super) reason: Option<Reason>,
+    pub(super) trace: Option<Arc<CheckTrace>>,
     pub(super) run_length: u32,
     pub(super) run_started: Time,
     /// The start of the last result of the other sort.
@@ -174,6 +177,7 @@ impl Voter {
             {
                 streak.started = started;
                 streak.took = Some(result.took);
+                streak.trace.clone_from(&result.trace);
                 streak.run_length = streak.run_length.saturating_add(1);
                 true
             }
@@ -193,11 +197,13 @@ impl Voter {
             Some(t) => (1, started, Some(t.started)),
             None => (1, started, None),
         };
+        let from_observation = || Some(Arc::new(CheckTrace::from(result.observation.as_deref()?)));
         self.streak = Some(Streak {
             started,
             took: Some(result.took),
             kind: outcome.kind(),
             reason: outcome.reason().cloned(),
+            trace: result.trace.clone().or_else(from_observation),
             run_length,
             run_started,
             other,
@@ -232,6 +238,7 @@ impl Voter {
             took: None,
             kind: entry.outcome.kind(),
             reason: entry.outcome.reason().cloned(),
+            trace: None,
             run_length: entry.run_length,
             run_started: (now - entry.run_age).min(started),
             other: entry.other_age.map(|age| now - age),

@@ -287,6 +287,7 @@ mod tests {
             regions,
             certificate_expires_at: None,
             certificate_name: String::new(),
+flap_hold: None,
         }
     }
 

@@ -3,7 +3,7 @@
 //! Transitions and their evidence are a permanent record. The failure and the monitor can both
 //! change without a transition, and later notifications must describe them as they are.
 
-use super::{Evidence, Incident, MonitorFacts, Subject};
+use super::{Evidence, Incident, MonitorFacts, Snapshot, Subject};
 use crate::monitor::Severity;
 use crate::outcome::Reason;
 
@@ -16,6 +16,9 @@ pub struct Latest {
     pub job_failure: Option<Reason>,
     /// The votes or the heartbeat's state, if newer than the last decision. It has no rule.
     pub evidence: Option<Evidence>,
+    /// The votes for [`Incident::comparison`], if they changed after the last change of scope. They
+    /// are kept when the incident is resolved.
+    pub snapshot: Option<Snapshot>,
 }
 
 impl Incident {

@@ -17,6 +17,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::annotations::Annotations;
@@ -26,15 +27,19 @@ use crate::monitor::Severity;
 use crate::name::Region;
 use crate::outcome::{OutcomeKind, Reason};
 use crate::time::Time;
+use crate::trace::CheckTrace;
 
+pub mod comparison;
 mod latest;
 mod log;
 mod scheduled;
+pub(crate) mod snapshot;
 mod up_spans;
 
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, Refusal};
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
+pub use snapshot::Snapshot;
 pub use up_spans::UpSpans;
 
 /// How widely an incident applies.
@@ -280,7 +285,7 @@ impl Incident {
         if evidence.is_some() || kind == TransitionKind::Resolved {
             self.latest.evidence = None;
         }
-        self.transitions.push(Transition {
+        let transition = Transition {
             seq: self.seq() + 1,
             kind,
             at: now,
@@ -289,7 +294,11 @@ impl Incident {
             scope: self.scope,
             since: None,
             evidence,
-        });
+        };
+        if transition.failing_votes().is_some() {
+            self.latest.snapshot = None;
+        }
+        self.transitions.push(transition);
     }
 
     /// The transition that gave it its scope.
@@ -471,6 +480,8 @@ pub struct AgentEvidence {
     pub run_started: Option<Time>,
     /// The length of that run.
     pub run_length: u32,
+    /// What its newest check reached, if that is known.
+    pub trace: Option<Arc<CheckTrace>>,
 }
 
 /// That a channel was told of an incident, so that it hears of its end whatever the routes say.

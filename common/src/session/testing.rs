@@ -154,6 +154,7 @@ pub(super) fn result(n: u8, outcome: Outcome, started: Time) -> CheckResult {
         phases: Phases::default(),
         observation: None,
         certificate: None,
+        trace: None,
     }
 }
 

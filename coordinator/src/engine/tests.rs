@@ -112,6 +112,7 @@ impl World {
             phases: Phases::default(),
             observation: None,
             certificate: None,
+            trace: None,
         };
         let stored = self.scene.engine.results(&agent.region, vec![result]);
         stored.await.unwrap().durable().await.unwrap();

@@ -8,6 +8,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_common::trace::address_text;
 
 use super::tls;
 
@@ -100,14 +101,6 @@ impl Routes for SystemRoutes {
     }
 }
 
-/// An address as messages show it: a ping goes to none of its ports.
-pub(super) fn shown(address: SocketAddr) -> String {
-    match address.port() {
-        0 => address.ip().to_string(),
-        _ => address.to_string(),
-    }
-}
-
 /// The outcome of a connection that could not be made.
 pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Routes) -> Failure {
     use io::ErrorKind as Kind;
@@ -115,7 +108,7 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         return failure;
     }
     let family = if address.is_ipv4() { "IPv4" } else { "IPv6" };
-    let shown = shown(address);
+    let shown = address_text(address);
     match error.kind() {
         Kind::ConnectionRefused => Failure::down(
             ReasonCode::TcpRefused,

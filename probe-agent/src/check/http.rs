@@ -244,6 +244,7 @@ async fn judged(spec: &HttpSpec, hop: &Hop, page: Page, took: Duration, trace: &
         phases: trace.phases,
         observation,
         certificate: trace.expiry.clone(),
+        trace: Some(trace.summary()),
         unanswered: Vec::new(),
         ..Checked::bare(verdict.outcome)
     }

@@ -29,7 +29,7 @@ use vigilmon_common::certificate::Expiry;
 use vigilmon_common::monitor::{HostPort, Options, OwnCertificates};
 use vigilmon_common::outcome::ReasonCode;
 
-pub(super) use self::certificate::not_after;
+pub(super) use self::certificate::{identify, not_after};
 pub(super) use self::client_auth::ClientAuth;
 use self::own::Cache;
 pub(super) use self::refused::{PLAIN_FIRST, wants_certificate};

@@ -13,23 +13,14 @@ use vigilmon_common::duration;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::redact::SentSecrets;
 use vigilmon_common::result::{Observation, Phases};
+pub(super) use vigilmon_common::trace::Phase;
+use vigilmon_common::trace::{CheckTrace, ServerCertificate, address_text};
 use vigilmon_runtime::clock::Stopwatch;
 
-use super::failure::{self, Failure};
+use super::failure::Failure;
 use super::pause::Ran;
 use super::tls;
 use crate::probe::Checked;
-
-/// A part of a check that takes time of its own.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) enum Phase {
-    #[default]
-    Dns,
-    Connect,
-    Tls,
-    FirstByte,
-    Transfer,
-}
 
 /// The trace of a check; of a redirected one, the last hop's.
 #[derive(Debug)]
@@ -132,6 +123,7 @@ impl Trace {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
             certificate: self.expiry.clone(),
+            trace: Some(self.summary()),
             unanswered: self.unanswered(&outcome),
             ..Checked::bare(outcome)
         })))
@@ -160,6 +152,7 @@ impl Trace {
             phases: self.phases,
             observation,
             certificate: self.expiry.clone(),
+            trace: Some(self.summary()),
             ..Checked::bare(verdict.outcome)
         }
     }
@@ -201,9 +194,33 @@ impl Trace {
         })
     }
 
+    /// What the check reached, for the comparison with other regions.
+    pub(super) fn summary(&self) -> Arc<CheckTrace> {
+        let certificate = self.certificate.as_ref().and_then(tls::identify);
+        Arc::new(CheckTrace {
+            address: self.address,
+            certificate: certificate.map(|it| match self.redirects.is_empty() {
+                true => it,
+                // The host comes from a response, which may repeat a secret.
+                false => ServerCertificate {
+                    subject: self.secrets.mask(&it.subject),
+                    issuer: self.secrets.mask(&it.issuer),
+                    ..it
+                },
+            }),
+            status: self.status,
+            redirects: u32::try_from(self.redirects.len()).unwrap_or(u32::MAX),
+            // A ping enters no phase after the lookup.
+            phase: Some(match (self.phase, self.address) {
+                (Phase::Dns, Some(_)) => Phase::FirstByte,
+                (phase, _) => phase,
+            }),
+        })
+    }
+
     /// What the trace tells, without body and assertions.
     pub(super) fn observation(&self, hint: String) -> Observation {
-        let address = self.address.map(failure::shown);
+        let address = self.address.map(address_text);
         Observation {
             status_code: self.status,
             address: address.unwrap_or_default(),

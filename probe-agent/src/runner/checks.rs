@@ -179,6 +179,7 @@ impl<P: Probe> Runner<P> {
             phases: checked.phases,
             observation: checked.observation,
             certificate: checked.certificate,
+            trace: checked.trace,
         };
         let input = match run.run {
             Run::Asked { nonce, .. } if run.answer_only => agent::Input::Answered {

@@ -65,6 +65,7 @@ fn result(started: i64) -> CheckResult {
         phases: Phases::default(),
         observation: None,
         certificate: None,
+        trace: None,
     }
 }
 

@@ -1,5 +1,7 @@
 //! Incidents as the public API answers them.
 
+use vigilmon_common::incident::comparison::{Cell, Comparison, Group, Row, Value};
+use vigilmon_common::name::Region;
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Scope, Standing,
     Subject, Transition, TransitionKind,
@@ -66,7 +68,41 @@ pub fn incident_to_wire(
             .current_evidence()
             .and_then(|e| e.heartbeat.as_ref())
             .map(Into::into),
+        comparison: (detail >= Detail::Transitions)
+            .then(|| incident.comparison())
+            .flatten()
+            .map(comparison_to_wire),
         url,
+    }
+}
+
+fn comparison_to_wire(comparison: Comparison) -> v1::RegionComparison {
+    let ids = |regions: &[Region]| regions.iter().map(ToString::to_string).collect();
+    let group = |group: Group| v1::ComparisonGroup {
+        failing: group.is_failing,
+        regions: ids(&group.regions),
+    };
+    let value = |value: Value| v1::ComparisonValue {
+        text: value.text,
+        observed: value.is_observed,
+        regions: ids(&value.regions),
+    };
+    let cell = |cell: Cell| v1::ComparisonCell {
+        differs: cell.differs,
+        values: cell.values.into_iter().map(value).collect(),
+    };
+    let row = |row: Row| v1::ComparisonRow {
+        fact: row.fact.as_str().to_owned(),
+        label: row.fact.label().to_owned(),
+        cells: row.cells.into_iter().map(cell).collect(),
+    };
+    v1::RegionComparison {
+        record_time: Some(timestamp(comparison.at)),
+        superseded: comparison.is_superseded,
+        conclusion: comparison.conclusion,
+        groups: comparison.groups.into_iter().map(group).collect(),
+        rows: comparison.rows.into_iter().map(row).collect(),
+        omitted_regions: ids(&comparison.omitted),
     }
 }
 

@@ -27,6 +27,7 @@ pub mod session;
 pub mod silence;
 pub mod spec;
 pub mod status_page;
+mod trace;
 pub mod uptime;
 
 /// A message that cannot be used; nothing of it was.

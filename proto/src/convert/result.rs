@@ -4,6 +4,7 @@
 //! when the message leaves, `received` the receiver's when it comes. Slots keep the agent's name
 //! for them: they are part of a result's key.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::certificate::{Expiry, Validity};
@@ -49,6 +50,7 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
                 name: expiry.name().unwrap_or_default().to_owned(),
                 is_ca: expiry.is_ca(),
             }),
+        trace: result.trace.as_deref().map(|trace| Box::new(trace.into())),
     }
 }
 
@@ -93,6 +95,7 @@ pub fn result_from_wire(
             };
             Expiry::new(validity, &certificate.name, certificate.is_ca)
         }),
+        trace: wire.trace.map(|trace| Arc::new((*trace).into())),
     })
 }
 

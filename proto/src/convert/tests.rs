@@ -73,6 +73,7 @@ fn a_result(outcome: Outcome) -> CheckResult {
         phases: Phases::default(),
         observation: None,
         certificate: None,
+        trace: None,
     }
 }
 

@@ -1,6 +1,7 @@
 //! What it costs to decide on a result, beside what it costs to decode it.
 
 use std::hint::black_box;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use prost::Message;
@@ -10,6 +11,7 @@ use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
+use vigilmon_common::trace::{CheckTrace, Phase};
 use vigilmon_proto::convert::result::{result_from_wire, result_to_wire};
 use vigilmon_proto::v1;
 use vigilmon_tests::up::REGIONS;
@@ -101,6 +103,12 @@ fn measure(name: &str, outcome: &Outcome) {
                 })
             }),
             certificate: None,
+            trace: Some(Arc::new(CheckTrace {
+                address: Some(([192, 0, 2, 10], 443).into()),
+                status: Some(if outcome.is_down() { 503 } else { 200 }),
+                phase: Some(Phase::Transfer),
+                ..CheckTrace::default()
+            })),
         };
         let bytes = bytes::Bytes::from(result_to_wire(&result, now).encode_to_vec());
         results.clear();

@@ -118,5 +118,6 @@ fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
         },
         observation: None,
         certificate: None,
+        trace: None,
     }
 }

@@ -390,6 +390,7 @@ impl Agent {
                 phases: Phases::default(),
                 observation: None,
                 certificate: None,
+                trace: None,
             }));
             self.schedule(schedule::Input::Finished(ticket));
         }

@@ -34,6 +34,7 @@ mod properties;
 mod rounds;
 mod scenarios;
 mod scope;
+mod snapshot;
 mod summaries;
 mod times;
 mod verdict;
@@ -261,6 +262,7 @@ impl World {
             phases: Phases::default(),
             observation: None,
             certificate: self.certificate.map(Into::into),
+            trace: None,
         }
     }
 

@@ -95,7 +95,9 @@ impl Retained {
     }
 
     /// Keeps a result: for the session where there is one, else for Backfill.
-    pub(super) fn keep(&mut self, result: CheckResult, in_session: bool, now: Time) {
+    pub(super) fn keep(&mut self, mut result: CheckResult, in_session: bool, now: Time) {
+        // Backfilled results do not vote, so their traces would only shorten the buffer.
+        result.trace = result.trace.filter(|_| in_session);
         self.bytes += weight(&result);
         if in_session {
             self.live.push(result);
@@ -257,5 +259,9 @@ fn weight(result: &CheckResult) -> usize {
             + texts.map(|t| t.len() + size_of::<String>()).sum::<usize>()
     });
     let name = result.certificate.as_ref().and_then(|expiry| expiry.name());
-    size_of::<CheckResult>() + reason + seen + name.map_or(0, str::len)
+    let trace = result.trace.as_deref().map_or(0, |trace| {
+        let certificate = trace.certificate.as_ref();
+        size_of_val(trace) + certificate.map_or(0, |it| it.subject.len() + it.issuer.len())
+    });
+    size_of::<CheckResult>() + reason + seen + name.map_or(0, str::len) + trace
 }

@@ -11,6 +11,7 @@ use crate::format;
 use crate::output::{self, Format};
 use crate::pages;
 
+mod comparison;
 mod facts;
 mod list;
 mod why;
@@ -379,6 +380,7 @@ fn to_json(incident: &v1::Incident) -> Value {
         "system": system,
         "regions": regions,
         "heartbeat": incident.heartbeat.as_ref().map(facts::to_json),
+        "comparison": incident.comparison.as_ref().map(comparison::to_json),
         "transitions": incident.transitions.iter().map(why::transition_json).collect::<Value>(),
     })
 }

@@ -218,6 +218,7 @@ impl Agent {
             phases: Phases::default(),
             observation: None,
             certificate: None,
+            trace: None,
         }
     }
 

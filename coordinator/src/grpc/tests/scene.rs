@@ -232,6 +232,7 @@ impl FakeAgent {
             phases: Phases::default(),
             observation: None,
             certificate: None,
+            trace: None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Incidents as records: every transition with its evidence.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::annotations::{Annotations, AnnotationsDraft};
@@ -7,7 +8,7 @@ use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, Latest, MonitorFacts, NotifiedChannel, RegionEvidence,
-    Scheduled, ScheduledKind, ScheduledRow, Subject, SystemFacts, Transition, UpSpans,
+    Scheduled, ScheduledKind, ScheduledRow, Snapshot, Subject, SystemFacts, Transition, UpSpans,
 };
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{OutcomeKind, Reason};
@@ -47,6 +48,7 @@ impl Stored for Incident {
             latest_reason: self.latest.reason.as_ref().map(reason_message),
             job_failure: self.latest.job_failure.as_ref().map(reason_message),
             latest_evidence: self.latest.evidence.as_ref().map(evidence_message),
+            snapshot: self.latest.snapshot.as_ref().map(snapshot_message),
             scheduled: self.scheduled.rows.iter().map(scheduled_message).collect(),
             reroutes: match self.scheduled.is_missing {
                 true => 0,
@@ -87,6 +89,7 @@ impl Stored for Incident {
                 reason: m.latest_reason.map(reason).transpose()?,
                 job_failure: m.job_failure.map(reason).transpose()?,
                 evidence: m.latest_evidence.map(evidence).transpose()?,
+                snapshot: m.snapshot.map(snapshot).transpose()?,
             }),
             scheduled: Box::new(Scheduled {
                 rows: m
@@ -224,6 +227,21 @@ fn evidence(m: pb::Evidence) -> Result<Evidence, Invalid> {
     })
 }
 
+fn snapshot_message(snapshot: &Snapshot) -> pb::Snapshot {
+    pb::Snapshot {
+        at_ms: snapshot.at.as_millis(),
+        regions: snapshot.regions.iter().map(region_message).collect(),
+    }
+}
+
+fn snapshot(m: pb::Snapshot) -> Result<Snapshot, Invalid> {
+    let regions = m.regions.into_iter().map(region_evidence);
+    Ok(Snapshot {
+        at: time(m.at_ms),
+        regions: regions.collect::<Result<_, _>>()?,
+    })
+}
+
 fn heartbeat_message(h: &HeartbeatFacts) -> pb::HeartbeatFacts {
     let span = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
     let (every, cron) = match &h.schedule {
@@ -265,6 +283,7 @@ fn region_message(r: &RegionEvidence) -> pb::RegionEvidence {
         age_ms: u64::try_from(a.age.as_millis()).unwrap_or(u64::MAX),
         run_started_ms: millis(a.run_started),
         run_length: a.run_length,
+        trace: a.trace.as_deref().map(Into::into),
     };
     pb::RegionEvidence {
         region: r.region.to_string(),
@@ -284,6 +303,7 @@ fn region_evidence(m: pb::RegionEvidence) -> Result<RegionEvidence, Invalid> {
             age: Duration::from_millis(a.age_ms),
             run_started: a.run_started_ms.map(time),
             run_length: a.run_length,
+            trace: a.trace.map(|trace| Arc::new(trace.into())),
         })
     };
     let agents = m.agents.into_iter().map(agent);

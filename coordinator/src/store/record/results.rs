@@ -386,6 +386,7 @@ impl<'a> Rows<'a> {
             phases: self.phases(index),
             observation: observed.map(Box::new),
             certificate: None,
+            trace: None,
         })
     }
 }

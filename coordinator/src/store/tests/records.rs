@@ -113,6 +113,7 @@ prop_compose! {
                 phases: Phases { dns, connect, tls, first_byte, transfer },
                 observation: observation.map(Box::new),
                 certificate: None,
+                trace: None,
             },
         }
     }

@@ -130,6 +130,11 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         age: Duration::from_millis(1234),
         run_started: Some(DAY_START),
         run_length: 3,
+        trace: Some(std::sync::Arc::new(vigilmon_common::trace::CheckTrace {
+            address: Some(([192, 0, 2, 1], 443).into()),
+            status: Some(503),
+            ..Default::default()
+        })),
     };
     let transition = Transition {
         seq: 1,
@@ -180,6 +185,10 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             reason: Some(reason()),
             job_failure: Some(reason()),
             evidence: transition.evidence.clone(),
+            snapshot: transition.evidence.as_ref().map(|evidence| vigilmon_common::incident::Snapshot {
+                at: DAY_START,
+                regions: evidence.regions.clone(),
+            }),
         }),
         scheduled: Box::new(Scheduled {
             rows: [
@@ -591,6 +600,7 @@ pub(in crate::store) fn up(monitor: u64, agent: u64, started: Time) -> RegionRes
             },
             observation: None,
             certificate: None,
+            trace: None,
         },
     }
 }

@@ -5,9 +5,11 @@
 
 use std::net::IpAddr;
 
+use aws_lc_rs::digest;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use vigilmon_common::certificate::Validity;
 use vigilmon_common::time::Time;
+use vigilmon_common::trace::ServerCertificate;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::public_key::PublicKey;
@@ -23,6 +25,20 @@ pub(super) type Parsed<'a> = X509Certificate<'a>;
 /// The end of a certificate's validity; `None` for one that cannot be read.
 pub(in crate::check) fn not_after(certificate: &CertificateDer<'_>) -> Option<Time> {
     validity(certificate).map(|validity| validity.not_after)
+}
+
+/// What distinguishes a certificate from others; `None` for one that cannot be read.
+pub(in crate::check) fn identify(der: &CertificateDer<'_>) -> Option<ServerCertificate> {
+    let parsed = read(der)?;
+    let hash = digest::digest(&digest::SHA256, der);
+    let subject = common_name(&parsed).map(printable);
+    let subject = subject.or_else(|| alt_names(&parsed).into_iter().next());
+    Some(ServerCertificate {
+        fingerprint: u64::from_be_bytes(*hash.as_ref().first_chunk()?),
+        subject: subject.unwrap_or_else(|| shown(parsed.subject())),
+        issuer: shown(parsed.issuer()),
+        not_after: period(&parsed).not_after,
+    })
 }
 
 /// From when to when a certificate is valid; `None` for one that cannot be read.

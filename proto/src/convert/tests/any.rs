@@ -7,6 +7,7 @@ pub(super) use coordinator::coordinator_message;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
+use vigilmon_common::trace::{CheckTrace, Phase, ServerCertificate};
 use vigilmon_common::certificate::{Expiry, Validity};
 use vigilmon_common::id::{BootId, Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
@@ -110,11 +111,11 @@ fn result() -> impl Strategy<Value = CheckResult> {
         spans,
         outcome(),
         phases(),
-        (option::of(observation()), option::of(certificate())),
+        (option::of(observation()), option::of(certificate()), option::of(trace())),
     )
         .prop_map(
             |(monitor, run, meaning, started, (took, lateness), outcome, phases, seen)| {
-                let (seen, certificate) = seen;
+                let (seen, certificate, trace) = seen;
                 CheckResult {
                     monitor,
                     agent: AGENT,
@@ -127,9 +128,35 @@ fn result() -> impl Strategy<Value = CheckResult> {
                     phases,
                     observation: seen.map(Box::new),
                     certificate,
+                    trace: trace.map(std::sync::Arc::new),
                 }
             },
         )
+}
+
+fn trace() -> impl Strategy<Value = CheckTrace> {
+    let certificate = (any::<u64>(), "[a-z.]{0,20}", past()).prop_map(|(fingerprint, name, end)| {
+        ServerCertificate {
+            fingerprint,
+            issuer: format!("CA of {name}"),
+            subject: name,
+            not_after: end.floor(Duration::from_secs(1)),
+        }
+    });
+    let phases = vec![Phase::Dns, Phase::Connect, Phase::Tls, Phase::FirstByte, Phase::Transfer];
+    (
+        option::of(any::<(std::net::IpAddr, u16)>()),
+        option::of(certificate),
+        any::<(Option<u16>, u32)>(),
+        option::of(proptest::sample::select(phases)),
+    )
+        .prop_map(|(address, certificate, (status, redirects), phase)| CheckTrace {
+            address: address.map(Into::into),
+            certificate,
+            status,
+            redirects,
+            phase,
+        })
 }
 
 fn certificate() -> impl Strategy<Value = Expiry> {

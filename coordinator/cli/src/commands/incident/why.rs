@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
-use super::{facts, kind, name, scope, status};
+use super::{comparison, facts, kind, name, scope, status};
 use crate::format;
 
 /// The explanation, line by line.
@@ -22,6 +22,10 @@ pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
             lines.extend(format::wrapped("  ", &facts.summary));
         }
         lines.extend(facts.affected.iter().map(|name| format!("    {name}")));
+    }
+    if let Some(compared) = &incident.comparison {
+        lines.push(String::new());
+        lines.extend(comparison::lines(compared));
     }
     for transition in &incident.transitions {
         lines.push(String::new());

@@ -201,6 +201,7 @@ impl World {
                 phases: Phases::default(),
                 observation: None,
                 certificate: None,
+                trace: None,
             })
             .collect()
     }

@@ -104,6 +104,7 @@ impl World {
                     phases: Phases::default(),
                     observation: None,
                     certificate: None,
+                    trace: None,
                 }
             };
             let results = MONITORS.map(result).to_vec();

@@ -1,0 +1,87 @@
+//! Which votes the region comparison of an incident is based on.
+
+use super::*;
+use crate::trace::CheckTrace;
+
+/// The sizes of the failing and the healthy group, if the regions disagree.
+fn groups(incident: &Incident) -> Option<Vec<usize>> {
+    let groups = incident.comparison()?.groups;
+    Some(groups.iter().map(|group| group.regions.len()).collect())
+}
+
+fn current(world: &World) -> Option<Vec<usize>> {
+    groups(world.state.incident().unwrap())
+}
+
+#[test]
+fn a_region_that_responds_after_the_incident_opened_is_added_and_saved() {
+    let mut world = World::up(monitor(3));
+    world.pass(secs(30));
+    world.hear(0, &down());
+    world.hear(1, &down());
+    assert_eq!(current(&world), None);
+    world.effects.clear();
+    world.hear(2, &Outcome::Up);
+    assert_eq!(current(&world), Some(vec![2, 1]));
+    assert!(world.effects.contains(&Effect::Save));
+    assert!(world.state.take_reason_change());
+
+    world.pass(secs(1));
+    world.hear(2, &down());
+    assert_eq!(current(&world), None);
+}
+
+#[test]
+fn a_recovery_neither_creates_nor_replaces_a_comparison() {
+    for (third, expected) in [(down(), None), (Outcome::Up, Some(vec![2, 1]))] {
+        let mut world = World::up(monitor(3));
+        world.pass(secs(30));
+        world.pass_seeing(secs(60), &[down(), down(), third]);
+        world.hear(0, &Outcome::Up);
+        world.pass(secs(1));
+        world.hear(1, &down());
+        world.pass(secs(1));
+        world.all(&Outcome::Up);
+        let incident = world.last_incident();
+        assert!(!incident.is_open());
+        assert_eq!(groups(&incident), expected);
+    }
+}
+
+#[test]
+fn a_lasting_partial_recovery_is_recorded() {
+    let mut world = World::up(monitor(3));
+    world.pass(secs(30));
+    world.pass_seeing(secs(60), &[down(), down(), down()]);
+    world.pass_seeing(secs(90), &[down(), down(), Outcome::Up]);
+    assert_eq!(current(&world), Some(vec![2, 1]));
+}
+
+#[test]
+fn the_comparison_of_a_regional_incident_is_kept_when_all_regions_fail() {
+    let mut world = World::regional();
+    world.pass(secs(1));
+    world.pass_seeing(secs(90), &[down(), down(), down()]);
+    let comparison = world.state.incident().unwrap().comparison().unwrap();
+    assert!(comparison.is_superseded);
+    assert_eq!(comparison.groups[0].regions, [region(0)]);
+}
+
+#[test]
+fn the_latest_trace_of_a_steadily_healthy_region_is_compared() {
+    let mut world = World::up(monitor(3));
+    for status in [201, 202] {
+        world.pass(secs(1));
+        let mut result = world.result(agent(2, 0), world.now, Run::Slot(world.now), &Outcome::Up);
+        result.trace = Some(Arc::new(CheckTrace {
+            status: Some(status),
+            ..CheckTrace::default()
+        }));
+        world.on(Input::Result(&result)).unwrap();
+    }
+    world.hear(0, &down());
+    world.hear(1, &down());
+    let comparison = world.state.incident().unwrap().comparison().unwrap();
+    let status = comparison.rows.iter().find(|it| it.fact.label() == "Status");
+    assert_eq!(status.unwrap().cells[1].values[0].text, "202");
+}
