@@ -99,6 +99,8 @@ impl MonitorState {
     }
 
     fn streak_of(&self, sample: &Sample<'_>) -> Option<&Streak> {
-        self.voters[self.voter_of(sample.agent.agent)?].streak.as_ref()
+        self.voters[self.voter_of(sample.agent.agent)?]
+            .streak
+            .as_ref()
     }
 }

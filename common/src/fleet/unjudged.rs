@@ -287,7 +287,7 @@ mod tests {
             regions,
             certificate_expires_at: None,
             certificate_name: String::new(),
-flap_hold: None,
+            flap_hold: None,
         }
     }
 

@@ -316,7 +316,9 @@ fn mark_differences(fact: Fact, groups: &[Vec<Sample<'_>>], cells: &mut [Cell]) 
         let own: Vec<&Value> = cells[index].observed().collect();
         let is_distinct = !own.is_empty()
             && !baseline.is_empty()
-            && own.iter().all(|a| baseline.iter().all(|b| a.text != b.text));
+            && own
+                .iter()
+                .all(|a| baseline.iter().all(|b| a.text != b.text));
         let is_noise = fact.identifies_server()
             && varies_by_region(&own, &baseline)
             && !(fact == Fact::Certificate && rejected_certificate(groups[index][0].cause));

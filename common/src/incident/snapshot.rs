@@ -114,7 +114,11 @@ impl<'a> Votes<'a> {
                 .outcome
                 .is_some_and(|outcome| (outcome == OutcomeKind::Down) == is_failing)
         };
-        let agent = region.agents.iter().filter(agrees).min_by_key(|it| it.age)?;
+        let agent = region
+            .agents
+            .iter()
+            .filter(agrees)
+            .min_by_key(|it| it.age)?;
         let cause = match is_failing {
             true => Cause::of(agent.reason.as_ref()?, agent.trace.as_deref()),
             false => Cause::Healthy,

@@ -1,11 +1,11 @@
 //! Incidents as the public API answers them.
 
 use vigilmon_common::incident::comparison::{Cell, Comparison, Group, Row, Value};
-use vigilmon_common::name::Region;
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Scope, Standing,
     Subject, Transition, TransitionKind,
 };
+use vigilmon_common::name::Region;
 
 use super::{duration, timestamp};
 use crate::v1;

@@ -82,6 +82,9 @@ fn the_latest_trace_of_a_steadily_healthy_region_is_compared() {
     world.hear(0, &down());
     world.hear(1, &down());
     let comparison = world.state.incident().unwrap().comparison().unwrap();
-    let status = comparison.rows.iter().find(|it| it.fact.label() == "Status");
+    let status = comparison
+        .rows
+        .iter()
+        .find(|it| it.fact.label() == "Status");
     assert_eq!(status.unwrap().cells[1].values[0].text, "202");
 }

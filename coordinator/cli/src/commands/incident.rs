@@ -252,6 +252,16 @@ fn current_reason(incident: &v1::Incident) -> Option<&v1::Reason> {
     latest.or(incident.reason.as_ref())
 }
 
+/// The lines for the description and the runbook URL.
+fn annotations(incident: &v1::Incident) -> Vec<String> {
+    match &incident.subject {
+        Some(v1::incident::Subject::Monitor(facts)) => {
+            format::annotations(facts.description(), facts.runbook_url())
+        }
+        Some(v1::incident::Subject::System(_)) | None => Vec::new(),
+    }
+}
+
 fn show(incident: &v1::Incident) -> Vec<String> {
     let mut lines = vec![
         format!(
@@ -273,6 +283,7 @@ fn show(incident: &v1::Incident) -> Vec<String> {
         let other = format::reason_text(other.as_ref());
         lines.extend(format::wrapped_field(label, &other));
     }
+    lines.extend(annotations(incident));
     lines.extend(incident.heartbeat.iter().flat_map(facts::lines));
     if !incident.named.is_empty() {
         lines.extend(format::filled("Regions", incident.named.clone(), ", "));

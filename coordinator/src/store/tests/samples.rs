@@ -185,9 +185,11 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             reason: Some(reason()),
             job_failure: Some(reason()),
             evidence: transition.evidence.clone(),
-            snapshot: transition.evidence.as_ref().map(|evidence| vigilmon_common::incident::Snapshot {
-                at: DAY_START,
-                regions: evidence.regions.clone(),
+            snapshot: transition.evidence.as_ref().map(|evidence| {
+                vigilmon_common::incident::Snapshot {
+                    at: DAY_START,
+                    regions: evidence.regions.clone(),
+                }
             }),
         }),
         scheduled: Box::new(Scheduled {

@@ -339,7 +339,7 @@ fn a_view_keeps_its_words() {
         }],
         certificate_expires_at: Some(Time::from_secs(7)),
         certificate_name: String::new(),
-flap_hold: None,
+        flap_hold: None,
     };
     let wire = state_to_wire(MonitorId::from_bytes([1; 16]), &stored(), &view);
     assert_eq!(wire.status(), v1::MonitorStatus::Down);

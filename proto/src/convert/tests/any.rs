@@ -7,7 +7,6 @@ pub(super) use coordinator::coordinator_message;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
-use vigilmon_common::trace::{CheckTrace, Phase, ServerCertificate};
 use vigilmon_common::certificate::{Expiry, Validity};
 use vigilmon_common::id::{BootId, Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
@@ -22,6 +21,7 @@ use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy
 use vigilmon_common::session::messages::{
     AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
 };
+use vigilmon_common::trace::{CheckTrace, Phase, ServerCertificate};
 use vigilmon_common::vote::SummaryEntry;
 
 use super::{AGENT, SENT};
@@ -111,7 +111,11 @@ fn result() -> impl Strategy<Value = CheckResult> {
         spans,
         outcome(),
         phases(),
-        (option::of(observation()), option::of(certificate()), option::of(trace())),
+        (
+            option::of(observation()),
+            option::of(certificate()),
+            option::of(trace()),
+        ),
     )
         .prop_map(
             |(monitor, run, meaning, started, (took, lateness), outcome, phases, seen)| {
@@ -135,28 +139,37 @@ fn result() -> impl Strategy<Value = CheckResult> {
 }
 
 fn trace() -> impl Strategy<Value = CheckTrace> {
-    let certificate = (any::<u64>(), "[a-z.]{0,20}", past()).prop_map(|(fingerprint, name, end)| {
-        ServerCertificate {
-            fingerprint,
-            issuer: format!("CA of {name}"),
-            subject: name,
-            not_after: end.floor(Duration::from_secs(1)),
-        }
-    });
-    let phases = vec![Phase::Dns, Phase::Connect, Phase::Tls, Phase::FirstByte, Phase::Transfer];
+    let certificate =
+        (any::<u64>(), "[a-z.]{0,20}", past()).prop_map(|(fingerprint, name, end)| {
+            ServerCertificate {
+                fingerprint,
+                issuer: format!("CA of {name}"),
+                subject: name,
+                not_after: end.floor(Duration::from_secs(1)),
+            }
+        });
+    let phases = vec![
+        Phase::Dns,
+        Phase::Connect,
+        Phase::Tls,
+        Phase::FirstByte,
+        Phase::Transfer,
+    ];
     (
         option::of(any::<(std::net::IpAddr, u16)>()),
         option::of(certificate),
         any::<(Option<u16>, u32)>(),
         option::of(proptest::sample::select(phases)),
     )
-        .prop_map(|(address, certificate, (status, redirects), phase)| CheckTrace {
-            address: address.map(Into::into),
-            certificate,
-            status,
-            redirects,
-            phase,
-        })
+        .prop_map(
+            |(address, certificate, (status, redirects), phase)| CheckTrace {
+                address: address.map(Into::into),
+                certificate,
+                status,
+                redirects,
+                phase,
+            },
+        )
 }
 
 fn certificate() -> impl Strategy<Value = Expiry> {

@@ -37,7 +37,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
             .collect(),
         certificate_expires_at: None,
         certificate_name: String::new(),
-flap_hold: None,
+        flap_hold: None,
     }
 }
 

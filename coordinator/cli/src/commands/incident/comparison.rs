@@ -9,7 +9,9 @@ use crate::format;
 /// addresses fit in 80 columns.
 pub(super) fn lines(comparison: &v1::RegionComparison) -> Vec<String> {
     let time = format::time_text(comparison.record_time.as_ref());
-    let mut lines = vec![format!("Region comparison at {time} UTC (* marks a difference)")];
+    let mut lines = vec![format!(
+        "Region comparison at {time} UTC (* marks a difference)"
+    )];
     lines.extend(format::wrapped("  ", &comparison.conclusion));
     if comparison.superseded {
         lines.push("  All regions later failed in the same way.".to_owned());
@@ -24,7 +26,11 @@ pub(super) fn lines(comparison: &v1::RegionComparison) -> Vec<String> {
         field(label, false, &group.regions.join(", "));
     }
     if !comparison.omitted_regions.is_empty() {
-        field("Not compared", false, &comparison.omitted_regions.join(", "));
+        field(
+            "Not compared",
+            false,
+            &comparison.omitted_regions.join(", "),
+        );
     }
     for row in &comparison.rows {
         let values: Vec<(bool, &v1::ComparisonValue)> = row
@@ -50,12 +56,8 @@ pub(super) fn lines(comparison: &v1::RegionComparison) -> Vec<String> {
 
 pub(super) fn to_json(comparison: &v1::RegionComparison) -> Value {
     let group = |it: &v1::ComparisonGroup| json!({"failing": it.failing, "regions": it.regions});
-    let value = |it: &v1::ComparisonValue| {
-        json!({"text": it.text, "observed": it.observed, "regions": it.regions})
-    };
-    let cell = |it: &v1::ComparisonCell| {
-        json!({"differs": it.differs, "values": it.values.iter().map(value).collect::<Value>()})
-    };
+    let value = |it: &v1::ComparisonValue| json!({"text": it.text, "observed": it.observed, "regions": it.regions});
+    let cell = |it: &v1::ComparisonCell| json!({"differs": it.differs, "values": it.values.iter().map(value).collect::<Value>()});
     let row = |it: &v1::ComparisonRow| {
         json!({
             "fact": it.fact,

@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
-use super::{comparison, facts, kind, name, scope, status};
+use super::{annotations, comparison, facts, kind, name, scope, status};
 use crate::format;
 
 /// The explanation, line by line.
@@ -17,6 +17,7 @@ pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
     )];
     let reason = format::reason_text(incident.reason.as_ref());
     lines.extend(format::wrapped("  ", &reason));
+    lines.extend(annotations(incident));
     if let Some(v1::incident::Subject::System(facts)) = &incident.subject {
         if facts.summary != reason {
             lines.extend(format::wrapped("  ", &facts.summary));
