@@ -3,6 +3,7 @@
 import "./charts.js";
 import "./forms.js";
 import { leave, PART, refresh } from "./live.js";
+import "./history.js";
 import { localize, nameZone } from "./times.js";
 import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";
 

@@ -39,6 +39,7 @@ mod interface;
 mod judge;
 mod manual;
 mod outvoted;
+mod readings;
 mod region;
 mod replay;
 mod rounds;
@@ -60,6 +61,7 @@ pub use constants::Constants;
 pub use flapping::Flapping;
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};
 pub use outvoted::Outvoted;
+pub use readings::Readings;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use region::{Count, RegionState, Scratch};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{
     DAY, Daily, IN_MEMORY, MARK_EVERY, Mark, Marked, Outage, OutagePeriod, RUNNING_MAX, Span,
-    Spans, Uptime, outages,
+    Spans, Timeline, Uptime, outages,
 };
 use crate::id::{IncidentId, MonitorId};
 use crate::incident::{Incident, Subject};
@@ -242,6 +242,21 @@ impl UptimeAt<'_> {
                 .collect(),
             outages: known.outages(whole),
             periods: known.periods(whole),
+        }
+    }
+
+    /// When a monitor or heartbeat was up, down or unobserved within a window.
+    #[must_use]
+    pub fn timeline(&self, id: MonitorId, created: Time, judged: Judged, window: Span) -> Timeline {
+        let known = self.known(id, created, judged);
+        let window = known.promised(window);
+        let mut ran = Spans::default();
+        self.ran.within(window).for_each(|span| ran.add(span));
+        let outages = known.spans().filter(|(_, span)| is_met(*span, window));
+        Timeline {
+            ran,
+            outages: outages.collect(),
+            unjudged: known.unjudged,
         }
     }
 

@@ -26,11 +26,13 @@ mod log;
 mod outage;
 pub mod retention;
 mod spans;
+mod timeline;
 
 pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
 pub use log::{Judged, UptimeAt, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
 pub use spans::{Span, Spans};
+pub use timeline::{Observed, Timeline};
 
 /// How often it is marked that the engine runs.
 pub const MARK_EVERY: Duration = Duration::from_mins(1);

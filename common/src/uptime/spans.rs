@@ -20,7 +20,7 @@ impl Span {
         self.to.since(self.from)
     }
 
-    fn clipped(self, window: Self) -> Self {
+    pub(super) fn clipped(self, window: Self) -> Self {
         Self {
             from: self.from.max(window.from),
             to: self.to.min(window.to),

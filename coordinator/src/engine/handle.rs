@@ -26,6 +26,7 @@ mod past;
 mod projects;
 mod provision;
 mod quota;
+mod recent_history;
 mod status_pages;
 mod uptime;
 

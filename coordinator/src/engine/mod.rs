@@ -56,6 +56,7 @@ pub(crate) use handle::{HandedOver, ProjectSummary};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
 pub use start::{Options, start, start_with};
+pub(crate) use statuses::MonitorReadings;
 pub use statuses::{HeartbeatStatuses, MonitorStatuses, StatusCache};
 pub(crate) use trust::{StreamPermit, Throttled};
 

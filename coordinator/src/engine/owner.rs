@@ -13,11 +13,15 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::decide::{CheckNow, Effect, Input, MonitorState, Outvoted, StatusSummary};
-use vigilmon_common::id::{AgentId, MonitorId};
+use vigilmon_common::decide::{
+    CheckNow, Effect, Input, MonitorState, Outvoted, Readings, StatusSummary,
+};
+use vigilmon_common::id::{AgentId, MonitorId, ProjectId};
 use vigilmon_common::incident::Refusal;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
+use vigilmon_common::recent_history::RecentHistory;
+use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_runtime::fault;
@@ -41,9 +45,11 @@ const MARK_EVERY: Duration = Duration::from_secs(30);
 
 mod inputs;
 mod message;
+mod page_updates;
 mod reroute;
 
-pub(crate) use message::{AgentStatusChange, ShardMessage, views};
+pub(crate) use message::{AgentStatusChange, ShardMessage, histories, views};
+use page_updates::PageUpdates;
 
 struct Watched {
     monitor: Arc<Monitor>,
@@ -52,12 +58,22 @@ struct Watched {
     armed: Option<Time>,
     /// As it was last put into the cache.
     summary: StatusSummary,
+    readings: Readings,
+    history: RecentHistory,
     outvoted: Vec<Outvoted>,
     /// What was stored of it when it was adopted rests on all results that started up to then.
     settled: Time,
 }
 
 impl Watched {
+    /// Updates the history and the readings after an input. Returns whether the readings changed.
+    fn record(&mut self, result: Option<&CheckResult>, now: Time) -> bool {
+        let readings = self.state.readings(now);
+        self.state
+            .update_history(&mut self.history, result, readings.response_time, now);
+        std::mem::replace(&mut self.readings, readings) != readings
+    }
+
     fn publish_outvoted(&mut self, context: &EngineContext) {
         if self.outvoted == self.state.outvoted() {
             return;
@@ -80,6 +96,9 @@ pub(crate) struct Owner {
     effects: Vec<Effect>,
     checks: Vec<(MonitorId, CheckNow)>,
     summaries: Vec<(MonitorId, StatusSummary)>,
+    /// Monitors whose readings are newer than those in the cache.
+    new_readings: Vec<(ProjectId, MonitorId)>,
+    page_updates: PageUpdates,
     asked_again: HashSet<AgentId>,
     quarantined: Vec<Region>,
     reroutes: Reroutes,
@@ -104,6 +123,8 @@ impl Owner {
             effects: Vec::new(),
             checks: Vec::new(),
             summaries: Vec::new(),
+            new_readings: Vec::new(),
+            page_updates: PageUpdates::default(),
             asked_again: HashSet::new(),
             quarantined: Vec::new(),
             reroutes: Reroutes::default(),
@@ -119,6 +140,8 @@ impl Owner {
         let watched = Watched {
             settled: settled(&state),
             summary: state.status_summary(),
+            readings: Readings::default(),
+            history: RecentHistory::new(monitor.spec.interval, self.context.clock.now()),
             monitor,
             host,
             state,
@@ -184,7 +207,10 @@ impl Owner {
         let now = self.now();
         for result in &results {
             if let Some(watched) = self.monitors.get(&result.result.monitor) {
-                out.changed(watched.monitor.project);
+                match result.result.outcome.is_down() {
+                    true => out.changed(watched.monitor.project),
+                    false => self.page_updates.defer(watched.monitor.project),
+                }
             }
             let _ = self.decide(
                 result.result.monitor,
@@ -195,6 +221,9 @@ impl Owner {
         }
         self.fire_timers(now, &mut out);
         self.reroute(now, &mut out);
+        for project in self.page_updates.due(self.context.clock.monotonic()) {
+            out.changed(project);
+        }
         self.ask();
         self.commit(&mut out, ticket).await?;
         for tell in done {
@@ -221,6 +250,7 @@ impl Owner {
         for (&id, watched) in &mut self.monitors {
             watched.settled = watched.settled.moved(by_millis);
             watched.state.clock_set(by_millis);
+            watched.history.clock_set(by_millis);
             watched.publish_outvoted(&self.context);
             watched.armed = watched.state.next_wake();
             self.timers
@@ -258,7 +288,14 @@ impl Owner {
             return Ok(());
         };
         let project = watched.monitor.project;
+        let result = match input {
+            Input::Result(result) | Input::Replay(result) => Some(result),
+            _ => None,
+        };
         let answer = watched.state.on(input, now, &mut self.effects);
+        if watched.record(result, now) {
+            self.new_readings.push((project, id));
+        }
         for effect in self.effects.drain(..) {
             match effect {
                 Effect::CheckNow(check) => self.checks.push((id, check)),
@@ -290,6 +327,7 @@ impl Owner {
         if summary != watched.summary {
             watched.summary = summary;
             self.summaries.push((id, summary));
+            out.changed(project);
         }
         if let Some(wake) = watched.state.next_wake()
             && watched.armed.is_none_or(|armed| wake < armed)
@@ -352,7 +390,16 @@ impl Owner {
         let summaries = self.summaries.drain(..);
         let changed = self.new_reasons.drain(..);
         let incidents = changed.filter_map(|id| self.monitors.get(&id)?.state.incident());
+        self.new_readings.sort_unstable();
         out.hand_over(&self.context, || {
+            // One lock for each project in the group.
+            for batch in self.new_readings.chunk_by(|a, b| a.0 == b.0) {
+                let readings = |&(_, id): &(ProjectId, MonitorId)| {
+                    Some((id, self.monitors.get(&id)?.readings))
+                };
+                let project = self.context.projects.get(batch[0].0);
+                project.readings.put(batch.iter().filter_map(readings));
+            }
             for incident in incidents {
                 let project = self.context.projects.get(incident.project());
                 project.incidents.put(incident.clone());
@@ -364,6 +411,7 @@ impl Owner {
                 }
             }
         });
+        self.new_readings.clear();
     }
 
     /// Keeps the stored mark of applied results young.

@@ -20,7 +20,7 @@ use vigilmon_common::time::Time;
 use super::command::{CommandError, Object};
 use super::directory::{Directory, Index, Key, SharedDirectory};
 use super::incidents::SharedIncidents;
-use super::statuses::{HeartbeatStatuses, MonitorStatuses};
+use super::statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses};
 use super::trust::Throttle;
 use crate::store::State;
 
@@ -34,6 +34,7 @@ pub(crate) struct ProjectState {
     /// Open and recently resolved incidents, as last committed.
     pub(crate) incidents: SharedIncidents,
     pub(crate) statuses: MonitorStatuses,
+    pub(crate) readings: MonitorReadings,
     pub(crate) heartbeat_statuses: HeartbeatStatuses,
     /// Incremented when something that a page may show has changed.
     pub(crate) changed: watch::Sender<u64>,
@@ -293,6 +294,7 @@ fn new_state(
         directory: SharedDirectory::new(directory),
         incidents: SharedIncidents::default(),
         statuses: MonitorStatuses::default(),
+        readings: MonitorReadings::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),
         throttle: Throttle::default(),

@@ -10,6 +10,9 @@ use vigilmon_common::{decide, heartbeat};
 /// The cache for monitors.
 pub type MonitorStatuses = StatusCache<decide::StatusSummary>;
 
+/// The latest measurements of monitors. A missing entry means that there are none.
+pub(crate) type MonitorReadings = StatusCache<decide::Readings>;
+
 /// The cache for heartbeats: statuses as last committed, the times of pings at most a second old.
 pub type HeartbeatStatuses = StatusCache<heartbeat::StatusSummary>;
 

@@ -19,6 +19,7 @@ use super::{Arrival, SESSION_QUEUE, ToAgent};
 
 mod accounts;
 mod open_incidents;
+mod recent_history;
 mod uptime;
 
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];

@@ -11,15 +11,34 @@ use crate::api;
 
 /// How often each page is asked for.
 const ASKED: usize = 300;
-/// The pages that people open most.
-const PAGES: [&str; 4] = ["/", "/?q=load-99", "/incidents", "/monitors/load-1"];
+/// A page whose cost does not depend on the number of monitors.
+const REFERENCE: &str = "/new/monitor/http";
+/// The views of the overview, and the other pages that people open most.
+const PAGES: [&str; 10] = [
+    "/",
+    "/?q=load-99",
+    "/?group=team",
+    "/?sort=name",
+    "/?sort=uptime",
+    "/?sort=response_time",
+    "/?sort=certificate",
+    "/?group=team&sort=uptime",
+    "/incidents",
+    "/monitors/load-1",
+];
 
 pub(crate) fn report(up: &Up) {
+    let reference = median(up, REFERENCE);
+    println!(
+        "  pages, relative to {REFERENCE} at {:.2} ms   (target of the overview: < 20 ms, < 150 kB)",
+        ms(reference)
+    );
     for page in PAGES {
         let (took, bytes) = ask(up, page);
         println!(
-            "  page {page:<18} p50 {:>5.1} ms, p99 {:>5.1} ms, {:>5.1} kB   (target of `/`: p99 < 50 ms)",
+            "  page {page:<26} p50 {:>5.1} ms ({:>5.1} x), p99 {:>5.1} ms, {:>5.1} kB",
             ms(took[ASKED / 2]),
+            took[ASKED / 2].div_duration_f64(reference),
             ms(took[ASKED * 99 / 100]),
             bytes as f64 / 1000.0
         );

@@ -16,6 +16,8 @@ use crate::{api, given, pages};
 
 const MONITORS: u64 = 10_000;
 const MINUTES: u64 = 2;
+/// The number of groups in the grouped overview.
+const TEAMS: u64 = 20;
 /// By then each monitor was checked everywhere, and the pace of the slots is reached.
 const SETTLED_WITHIN: Duration = Duration::from_secs(300);
 /// What Uptime Kuma was seen to do in one CPU-second, on a machine of two cores.
@@ -31,7 +33,12 @@ pub(crate) fn print() {
     let start = Instant::now();
     wait_for(async {
         let channel = api::connect(&coordinator).await;
-        let specs = (0..monitors).map(|n| (format!("load-{n}"), site.spec(n)));
+        let specs = (0..monitors).map(|n| {
+            let mut spec = site.spec(n);
+            spec.labels
+                .insert("team".to_owned(), format!("team-{}", n % TEAMS));
+            (format!("load-{n}"), spec)
+        });
         api::add_monitors(channel, &api::token(&coordinator), specs).await;
     });
     let added = start.elapsed();

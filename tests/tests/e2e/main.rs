@@ -46,6 +46,7 @@ mod on_call;
 mod open_incidents;
 mod openapi;
 mod outbound_proxy;
+mod overview_size;
 mod pages;
 mod ping;
 mod project_pages;

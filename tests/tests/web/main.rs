@@ -8,6 +8,7 @@ mod below_a_path;
 mod dashboard;
 mod forms;
 mod heartbeats;
+mod history_bar;
 mod sign_up;
 mod status_page;
 mod status_pages_form;

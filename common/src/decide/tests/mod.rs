@@ -31,6 +31,7 @@ mod manual;
 mod opening;
 mod pairs;
 mod properties;
+mod readings;
 mod rounds;
 mod scenarios;
 mod scope;

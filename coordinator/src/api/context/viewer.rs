@@ -17,6 +17,7 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::project::quota::Usage;
+use vigilmon_common::recent_history::Segment;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
@@ -24,9 +25,9 @@ use vigilmon_common::uptime::{Span, Uptime};
 use super::{Resources, Viewer};
 use crate::api::{Object, Result, not_found};
 use crate::engine::{
-    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorStatuses,
-    PublicPage, Standing, StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched,
-    Watcher,
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorReadings,
+    MonitorStatuses, PublicPage, Standing, StreamPermit, Throttled, UptimeLately, Waiting,
+    WatchError, Watched, Watcher,
 };
 use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -63,6 +64,7 @@ impl Viewer {
         pub(crate) fn incidents(only_open: bool) -> Vec<Arc<Incident>>;
         pub(crate) fn routing() -> Arc<Routing>;
         pub(crate) fn statuses() -> &MonitorStatuses;
+        pub(crate) fn readings() -> &MonitorReadings;
         pub(crate) fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub(crate) fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
         pub(crate) fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
@@ -79,6 +81,7 @@ impl Viewer {
     delegate! {
         pub(crate) async fn view(monitor: MonitorId) -> Result<View, CommandError>;
         pub(crate) async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
+        pub(crate) async fn recent_history(of: &[MonitorId]) -> Result<HashMap<MonitorId, Vec<Segment>>, CommandError>;
         pub(crate) async fn heartbeat_views(of: Option<Vec<MonitorId>>)
             -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
         pub(crate) async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;

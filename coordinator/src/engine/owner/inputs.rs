@@ -55,6 +55,7 @@ impl Owner {
                 if let Some(gone) = self.monitors.remove(&monitor) {
                     let project = self.context.projects.get(gone.monitor.project);
                     project.statuses.remove(monitor);
+                    project.readings.remove(monitor);
                     out.changes
                         .push(Change::PutDurable(monitor, Box::new(gone.state.durable())));
                 }
@@ -69,6 +70,11 @@ impl Owner {
             ShardMessage::Views { of, reply } => {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));
+            }
+            ShardMessage::Histories { of, reply } => {
+                let histories = views(&self.monitors, Some(of), |it| it.history.clone());
+                out.replies
+                    .push(Box::new(move || drop(reply.send(histories))));
             }
         }
     }

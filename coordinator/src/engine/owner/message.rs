@@ -9,11 +9,15 @@ use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::vote::SummaryEntry;
 
 use crate::engine::command::{CommandError, OperatorAction, owner_of, send};
 use crate::engine::directory::SharedDirectory;
 use crate::store::RegionResult;
+
+/// Receives a value for each requested monitor that the owner has.
+type Reply<T> = oneshot::Sender<Vec<(MonitorId, T)>>;
 
 /// What a shard owner is told.
 pub(crate) enum ShardMessage {
@@ -64,7 +68,14 @@ pub(crate) enum ShardMessage {
         /// Which; `None` for all.
         of: Option<Vec<MonitorId>>,
         /// Gets them.
-        reply: oneshot::Sender<Vec<(MonitorId, View)>>,
+        reply: Reply<View>,
+    },
+    /// Requests the recent history of monitors.
+    Histories {
+        /// The monitors.
+        of: Vec<MonitorId>,
+        /// Receives the histories.
+        reply: Reply<RecentHistory>,
     },
 }
 
@@ -87,18 +98,40 @@ pub(crate) async fn views(
     directory: &SharedDirectory,
     of: Option<&[MonitorId]>,
 ) -> Result<HashMap<MonitorId, View>, CommandError> {
+    let mut all = query(owners, of, |of, reply| ShardMessage::Views { of, reply }).await?;
+    directory.read().explain(&mut all);
+    Ok(all)
+}
+
+/// The recent history of some monitors.
+pub(crate) async fn histories(
+    owners: &[mpsc::Sender<ShardMessage>],
+    of: &[MonitorId],
+) -> Result<HashMap<MonitorId, RecentHistory>, CommandError> {
+    let request = |of: Option<Vec<MonitorId>>, reply| ShardMessage::Histories {
+        of: of.unwrap_or_default(),
+        reply,
+    };
+    query(owners, Some(of), request).await
+}
+
+/// Sends each owner a request for its share of the monitors, and collects the replies.
+async fn query<T>(
+    owners: &[mpsc::Sender<ShardMessage>],
+    of: Option<&[MonitorId]>,
+    request: fn(Option<Vec<MonitorId>>, Reply<T>) -> ShardMessage,
+) -> Result<HashMap<MonitorId, T>, CommandError> {
     let mut waiting = Vec::new();
     for (number, owner) in owners.iter().enumerate() {
         let mine = |id: &&MonitorId| owner_of(**id, owners.len()) == number;
         let of = of.map(|ids| ids.iter().filter(mine).copied().collect());
         let (reply, answer) = oneshot::channel();
-        send(owner, ShardMessage::Views { of, reply }).await?;
+        send(owner, request(of, reply)).await?;
         waiting.push(answer);
     }
     let mut all = HashMap::new();
     for answer in waiting {
         all.extend(answer.await.map_err(|_| CommandError::stopping())?);
     }
-    directory.read().explain(&mut all);
     Ok(all)
 }

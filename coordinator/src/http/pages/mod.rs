@@ -57,6 +57,7 @@ mod format;
 mod guard;
 mod heartbeat;
 mod heartbeats;
+mod history_bar;
 mod incident;
 mod incidents;
 mod list;

@@ -5,14 +5,15 @@ use std::collections::HashMap;
 use askama::Template;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use vigilmon_common::decide::{Status, StatusSummary, View};
+use vigilmon_common::decide::{Readings, Status, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::plural::counted;
 
-use super::format::{When, said, vote};
+use super::format::{When, measured, said, vote};
 use super::heartbeats::{self, Summary};
+use super::history_bar::{HistoryBar, HistoryBars};
 use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
 use super::silences::Silences;
 use super::system_incidents::SystemIncidents;
@@ -88,6 +89,8 @@ struct Row {
     since: When,
     uptime: uptime::Listed,
     why: String,
+    bar: HistoryBar,
+    response_time: String,
     votes: Vec<Vote>,
     named: bool,
 }
@@ -116,6 +119,7 @@ pub(super) async fn page(
     let filter = Filter::of(&LISTED, &asked);
     let selected = select(&ctx.resources(), &ctx.statuses().read(), &filter);
     let views = ctx.views(Some(&selected.ids)).await?;
+    let mut bars = HistoryBars::load(&ctx, &selected.ids).await?;
     let uptimes = ctx.uptime_lately(&selected.ids);
     let around = Around::new(&filter, &selected);
     let page = OverviewPage {
@@ -129,7 +133,14 @@ pub(super) async fn page(
         },
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,
-        rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),
+        rows: rows(
+            &ctx.resources(),
+            &views,
+            &uptimes,
+            &ctx.readings().read(),
+            &mut bars,
+            &selected.ids,
+        ),
         frame,
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))
@@ -166,6 +177,8 @@ fn rows(
     directory: &Resources,
     views: &HashMap<MonitorId, View>,
     uptimes: &HashMap<MonitorId, UptimeLately>,
+    readings: &HashMap<MonitorId, Readings>,
+    bars: &mut HistoryBars,
     ids: &[MonitorId],
 ) -> Vec<Row> {
     let row = |id: &MonitorId| {
@@ -185,6 +198,12 @@ fn rows(
             since: When::ago(view.since),
             uptime: uptime::Listed::of(uptimes.get(id)),
             why: why(view, &name),
+            bar: bars.take(*id),
+            response_time: readings
+                .get(id)
+                .and_then(|it| it.response_time)
+                .map(measured)
+                .unwrap_or_default(),
             votes: votes.collect(),
             named: view.regions.len() <= NAMED_MAX,
         })

@@ -1,0 +1,81 @@
+//! When a monitor was up, down or unobserved in a window of time.
+
+use super::{Span, Spans};
+use crate::id::IncidentId;
+
+/// The worst that was observed in a span.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Observed {
+    /// The coordinator was not running, or the monitor could not be evaluated.
+    Nothing,
+    /// The monitor was not down.
+    Up,
+    /// This incident was global.
+    Down(IncidentId),
+}
+
+/// The part of an [`super::UptimeLog`] that covers one monitor and one window.
+#[derive(Clone, Debug)]
+pub struct Timeline {
+    pub(super) ran: Spans,
+    pub(super) unjudged: Spans,
+    pub(super) outages: Vec<(IncidentId, Span)>,
+}
+
+impl Timeline {
+    /// What was observed in a span within the window.
+    #[must_use]
+    pub fn during(&self, span: Span) -> Observed {
+        let is_observed = |span: Span| {
+            let mut ran = self.ran.within(span);
+            ran.any(|part| self.unjudged.covered(part) < part.length())
+        };
+        let mut outages = self.outages.iter();
+        match outages.rfind(|(_, outage)| is_observed(outage.clipped(span))) {
+            Some((incident, _)) => Observed::Down(*incident),
+            None if is_observed(span) => Observed::Up,
+            None => Observed::Nothing,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::MonitorId;
+    use crate::time::Time;
+    use crate::uptime::{Judged, Mark, Marked, UptimeLog};
+
+    #[test]
+    fn a_span_has_the_worst_state_that_was_observed_in_it() {
+        let (id, incident) = (
+            MonitorId::from_bytes([1; 16]),
+            IncidentId::from_bytes([2; 16]),
+        );
+        let at = Time::from_secs;
+        let span = |from, to| Span {
+            from: at(from),
+            to: at(to),
+        };
+        let mut log = UptimeLog::default();
+        for (what, from, to) in [
+            (Marked::Running, 0, 50),
+            (Marked::Running, 60, 80),
+            (Marked::Unjudged(id), 20, 35),
+            (Marked::Down(id, incident), 49, 70),
+        ] {
+            let (from, to) = (at(from), Some(at(to)));
+            log.take(&Mark { what, from, to });
+        }
+        let timeline = log
+            .at(at(80))
+            .timeline(id, at(10), Judged::Yes, span(0, 80));
+        let observed =
+            [0, 10, 20, 30, 40, 50, 60, 70].map(|from| timeline.during(span(from, from + 10)));
+        let (nothing, up, down) = (Observed::Nothing, Observed::Up, Observed::Down(incident));
+        assert_eq!(
+            observed,
+            [nothing, up, nothing, up, down, nothing, down, up]
+        );
+    }
+}

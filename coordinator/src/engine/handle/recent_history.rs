@@ -1,0 +1,75 @@
+//! The recent history and the latest measurements of monitors. Both come from memory.
+
+use std::collections::HashMap;
+
+use vigilmon_common::decide::Status;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::recent_history::{Causes, RecentHistory, Segment, SegmentState};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Observed, Span};
+
+use super::Handle;
+use crate::engine::command::CommandError;
+use crate::engine::owner::histories;
+use crate::engine::statuses::MonitorReadings;
+use crate::engine::uptime::of_monitor;
+
+impl Handle {
+    /// The response time and certificate expiry of each monitor that has either.
+    pub(crate) fn readings(&self) -> &MonitorReadings {
+        &self.project.readings
+    }
+
+    /// The segments of each of these monitors since its creation, oldest first.
+    pub(crate) async fn recent_history(
+        &self,
+        of: &[MonitorId],
+    ) -> Result<HashMap<MonitorId, Vec<Segment>>, CommandError> {
+        let histories = histories(&self.owners, of).await?;
+        let now = self.context.clock.now();
+        let segments = |(id, mut history): (MonitorId, RecentHistory)| {
+            // Also excludes the monitors of other projects.
+            let created = self.directory.read().monitor_by_id(id)?.created_at;
+            self.fill_from_uptime(id, created, &mut history, now);
+            let mut segments = history.segments(now);
+            segments.retain(|it| it.span.to > created || it.state != SegmentState::NoData);
+            Some((id, segments))
+        };
+        Ok(histories.into_iter().filter_map(segments).collect())
+    }
+
+    /// Derives the segments before the start of this coordinator from the uptime log.
+    fn fill_from_uptime(
+        &self,
+        id: MonitorId,
+        created: Time,
+        history: &mut RecentHistory,
+        now: Time,
+    ) {
+        let summary = self.project.statuses.read().get(&id).copied();
+        let Some((summary, span)) = summary.zip(history.unrecorded(now)) else {
+            return;
+        };
+        let timeline = {
+            let log = self.context.uptime.read();
+            log.at(now)
+                .timeline(id, created, of_monitor(&summary), span)
+        };
+        let is_paused = |span: Span| summary.status == Status::Paused && summary.since < span.to;
+        history.backfill(now, |span| match timeline.during(span) {
+            Observed::Down(incident) => {
+                let mut causes = Causes::default();
+                if let Some(incident) = self.project.incidents.get(incident) {
+                    let reason = incident.current_reason().to_string();
+                    for region in &incident.named {
+                        causes.set(region, &reason);
+                    }
+                }
+                (SegmentState::Down, causes)
+            }
+            Observed::Up => (SegmentState::Up, Causes::default()),
+            Observed::Nothing if is_paused(span) => (SegmentState::Paused, Causes::default()),
+            Observed::Nothing => (SegmentState::NoData, Causes::default()),
+        });
+    }
+}
