@@ -317,7 +317,7 @@ fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
         .expect(422)
         .shows("value=\"My Team\"");
     assert_eq!(
-        create(PASSWORD, " acme ").location(),
+        create(PASSWORD, " Acme ").location(),
         Some("/projects/acme/")
     );
     create(PASSWORD, "second").expect(410);

@@ -115,7 +115,7 @@ impl AccountAccess {
     }
 
     fn available_name(&self, text: &str) -> Result<ProjectName, Rejection> {
-        let name = ProjectName::parse(text)?;
+        let name = ProjectName::parse(&text.to_ascii_lowercase())?;
         let exists = self.engine.in_project(name.as_str()).is_some();
         if exists || self.reserved_names.contains(&name) {
             return Err(AccountError::ProjectExists.into());
