@@ -9,6 +9,7 @@ pub mod context;
 pub mod copy;
 pub mod daemon;
 pub mod demo;
+mod disk_space;
 pub mod engine;
 mod forward;
 pub mod grpc;

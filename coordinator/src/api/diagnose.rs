@@ -5,6 +5,7 @@ use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1::{self, Finding, FindingLevel};
 
 use super::{ApiError, Operator, Result};
+use crate::disk_space::DiskSpace;
 
 mod alerting;
 mod fleet;
@@ -47,8 +48,9 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
         let closed = ApiError::Unavailable("the stores are closed".to_owned());
         return Err(stores.failure().map_or(closed, ApiError::from));
     };
-    let disk = surroundings.data.as_deref().and_then(host::Disk::of);
-    findings.push(host::store(state + history, disk));
+    let disk = surroundings.data.as_deref();
+    let disk = disk.and_then(|directory| DiskSpace::measure(directory).ok());
+    findings.push(host::store(state + history, disk, surroundings.min_free_space));
     let open = ctx.incidents(true);
     findings.extend(incidents::monitors(&open, monitors));
     findings.extend(incidents::incidents(&open, now));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::storage::disk::MinFree;
 
 use super::{ApiError, Result};
 use crate::smtp::Smtp;
@@ -39,6 +40,8 @@ pub struct Surroundings {
     pub http_connections: Option<usize>,
     /// The data directory, if it contains the stores.
     pub data: Option<PathBuf>,
+    /// The free space below which diagnostics report a problem.
+    pub min_free_space: MinFree,
     pub coordinators: Option<Arc<dyn Coordinators>>,
     /// What join tokens contain. Without it, they cannot be created.
     pub enrollment: Option<Enrollment>,

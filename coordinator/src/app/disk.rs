@@ -8,10 +8,11 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use vigilmon_common::storage::disk::{Capacity, Level, MinFree};
+use vigilmon_common::storage::disk::{Level, MinFree};
 use vigilmon_common::storage::outage::Outage;
 use vigilmon_common::time::Time;
 
+use crate::disk_space::DiskSpace;
 use crate::engine::Handle;
 
 const MEASURE_INTERVAL: Duration = Duration::from_secs(2);
@@ -43,15 +44,7 @@ pub(super) async fn watch(directory: PathBuf, min: MinFree, engine: Handle) -> a
 }
 
 fn measure(directory: &Path, min: MinFree) -> io::Result<Level> {
-    let stats = rustix::fs::statvfs(directory)?;
-    let bytes = Capacity {
-        free: stats.f_bavail.saturating_mul(stats.f_frsize),
-        total: stats.f_blocks.saturating_mul(stats.f_frsize),
-    };
-    let inodes = Capacity {
-        free: stats.f_favail,
-        total: stats.f_files,
-    };
+    let DiskSpace { bytes, inodes } = DiskSpace::measure(directory)?;
     Ok(min.evaluate(bytes, inodes))
 }
 

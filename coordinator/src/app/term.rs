@@ -196,6 +196,7 @@ impl Term {
                     .store
                     .is_none()
                     .then(|| process.folder.path().to_owned()),
+                min_free_space: process.options.min_free_space,
                 coordinators: Some(coordinators),
                 enrollment: keys.authority.der().map(|ca| grpc::Enrollment {
                     listen: process.grpc,

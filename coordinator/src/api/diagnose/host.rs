@@ -3,34 +3,16 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use vigilmon_common::cluster::{Concern, Identity};
+use vigilmon_common::cluster::{Concern, Identity, Listed};
+use vigilmon_common::storage::disk::{Level, MinFree};
 use vigilmon_proto::v1::{Finding, FindingLevel};
-
-use vigilmon_common::cluster::Listed;
 
 use super::{finding, or_ok};
 use crate::api::{Result, Surroundings};
+use crate::disk_space::DiskSpace;
 
-/// Less free disk than this, in percent, is worth a look, or too little.
-const FREE_WARN: u64 = 10;
-const FREE_FAIL: u64 = 2;
-
-/// The space on the data directory's file system, in bytes.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Disk {
-    free: u64,
-    total: u64,
-}
-
-impl Disk {
-    pub(super) fn of(directory: &std::path::Path) -> Option<Self> {
-        let disk = rustix::fs::statvfs(directory).ok()?;
-        Some(Self {
-            free: disk.f_bavail.saturating_mul(disk.f_frsize),
-            total: disk.f_blocks.saturating_mul(disk.f_frsize),
-        })
-    }
-}
+/// Low disk space is a failure and not a warning if less than this percentage is free.
+const CRITICAL_PERCENT: u64 = 2;
 
 pub(super) async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>> {
     let all = surroundings.coordinators().await?;
@@ -89,23 +71,22 @@ pub(super) async fn mail(surroundings: &Surroundings) -> Option<Finding> {
     })
 }
 
-pub(super) fn store(size: u64, disk: Option<Disk>) -> Finding {
+/// Applies the same threshold as the low disk space incident.
+pub(super) fn store(size: u64, disk: Option<DiskSpace>, min_free: MinFree) -> Finding {
     let size = megabytes(size);
-    let Some(disk) = disk.filter(|disk| disk.total > 0) else {
+    let Some(DiskSpace { bytes, inodes }) = disk.filter(|disk| disk.bytes.total > 0) else {
         return finding("store", FindingLevel::Ok, format!("{size} stored"), "");
     };
-    let percent = disk.free.saturating_mul(100) / disk.total;
-    let level = match percent {
-        percent if percent < FREE_FAIL => FindingLevel::Fail,
-        percent if percent < FREE_WARN => FindingLevel::Warn,
-        _ => FindingLevel::Ok,
-    };
-    let remedy = match level {
-        FindingLevel::Ok => "",
-        _ => "free up space for the data directory; a full disk stops the coordinator",
-    };
-    let free = megabytes(disk.free);
+    let percent = bytes.free.saturating_mul(100) / bytes.total;
+    let free = megabytes(bytes.free);
     let text = format!("{size} stored, {free} free ({percent}% of the disk)");
+    let level = match min_free.evaluate(bytes, inodes) {
+        Level::Low(_) if percent < CRITICAL_PERCENT => FindingLevel::Fail,
+        Level::Low(_) => FindingLevel::Warn,
+        Level::Marginal | Level::Sufficient => return finding("store", FindingLevel::Ok, text, ""),
+    };
+    let remedy = "free up space or inodes for the data directory, or lower --min-free-space; a \
+                  full disk stops the coordinator";
     finding("store", level, text, remedy)
 }
 
@@ -168,27 +149,37 @@ async fn unreachable(surroundings: &Surroundings, one: &Listed) -> Option<anyhow
 
 #[cfg(test)]
 mod tests {
+    use vigilmon_common::storage::disk::Capacity;
+
     use super::*;
 
-    #[test]
-    fn a_disk_that_fills_up_is_told_before_it_is_full() {
-        let level = |free| {
-            let disk = Disk {
-                free,
-                total: 100_000_000_000,
-            };
-            store(5_000_000, Some(disk)).level()
+    const GIGABYTE: u64 = 1_000_000_000;
+
+    fn store_with(free_gigabytes: u64, min_free: &str) -> Finding {
+        let disk = DiskSpace {
+            bytes: Capacity {
+                free: free_gigabytes * GIGABYTE,
+                total: 100 * GIGABYTE,
+            },
+            inodes: Capacity { free: 0, total: 0 },
         };
-        assert_eq!(level(50_000_000_000), FindingLevel::Ok);
-        assert_eq!(level(9_000_000_000), FindingLevel::Warn);
-        assert_eq!(level(1_000_000_000), FindingLevel::Fail);
-        let said = store(
-            5_000_000,
-            Some(Disk {
-                free: 9_000_000_000,
-                total: 100_000_000_000,
-            }),
-        );
-        assert_eq!(said.text, "5 MB stored, 9000 MB free (9% of the disk)");
+        store(5_000_000, Some(disk), min_free.parse().unwrap())
+    }
+
+    #[test]
+    fn disk_space_is_compared_with_the_configured_minimum() {
+        for (free, min_free, level) in [
+            (50, "10%", FindingLevel::Ok),
+            (9, "10%", FindingLevel::Warn),
+            (1, "10%", FindingLevel::Fail),
+            (9, "5%", FindingLevel::Ok),
+            (1, "500MB", FindingLevel::Ok),
+            (1, "0", FindingLevel::Ok),
+            (50, "60GB", FindingLevel::Warn),
+        ] {
+            assert_eq!(store_with(free, min_free).level(), level, "{free} {min_free}");
+        }
+        let text = store_with(9, "10%").text;
+        assert_eq!(text, "5 MB stored, 9000 MB free (9% of the disk)");
     }
 }
