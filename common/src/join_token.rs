@@ -12,11 +12,13 @@ use crate::proxy::authority;
 use crate::redact::Secret;
 
 mod address;
+mod command;
 mod credential;
 mod defaults;
 mod envelope;
 
 pub use address::{InvalidAddress, is_local_only, parse_address, parse_addresses};
+pub use command::StartCommand;
 pub use credential::{Credential, InvalidCredential};
 pub use defaults::Reachability;
 

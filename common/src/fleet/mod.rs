@@ -4,6 +4,7 @@
 pub mod assignment;
 pub mod budget;
 pub mod coverage;
+pub mod outdated;
 pub mod pool;
 pub mod presence;
 pub mod quarantine;

@@ -298,6 +298,14 @@ fn fail_together(seen: &mut Seen<'_>, limits: &Thresholds) -> bool {
     false
 }
 
+/// The region whose quarantine an incident reports. `None` for other incidents, including those of
+/// blind regions, which have the same reason code.
+#[must_use]
+pub fn quarantined_region(incident: &Incident) -> Option<Region> {
+    let (region, _) = region_of(incident)?;
+    (!is_about_blindness(incident)).then_some(region)
+}
+
 /// The incident of a quarantined region names it; that of a blind one does not.
 fn is_about_blindness(incident: &Incident) -> bool {
     incident.named.is_empty()

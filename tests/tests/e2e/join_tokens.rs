@@ -59,6 +59,7 @@ fn an_agent_joins_vigilmon_up_with_nothing_but_the_token() {
     for expected in [
         format!("agents will connect to https://{}\n", up.grpc()).as_str(),
         "VIGILMON_AGENT_TOKEN=TOKEN vigilmon-agent",
+        "docker run -d --name vigilmon-eu ",
         "warning: the coordinator listens only on the loopback address",
     ] {
         assert!(added.err.contains(expected), "{}", added.err);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use vigilmon_common::fleet::outdated;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Reason, ReasonCode};
@@ -213,6 +214,11 @@ fn of_agent(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding>
         ),
     };
     let mut found: Vec<_> = faults.map(finding).collect();
+    let (record, version) = (&agent.record, env!("CARGO_PKG_VERSION"));
+    if let Some(cause) = outdated::cause(&record.build, &record.capabilities, version) {
+        let remedy = format!("upgrade it to version {version}");
+        found.push(warn(format!("{name} {cause}"), &remedy));
+    }
     let rejected = directory.rejected_by(agent);
     let denied = rejected
         .iter()

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde_json::json;
+use vigilmon_common::join_token::StartCommand;
 use vigilmon_proto::v1;
 
 use super::{token_json, warn};
@@ -83,7 +84,7 @@ pub(super) async fn run(
     match format {
         Format::Table => {
             output::lines(std::slice::from_ref(secret));
-            print_next_step(join.as_ref());
+            print_next_step(&token, join.as_ref());
         }
         Format::Json | Format::Yaml => {
             let mut value = token_json(&token);
@@ -114,7 +115,7 @@ fn with_flag_names(status: tonic::Status) -> Failure {
     failure
 }
 
-fn print_next_step(join: Option<&v1::JoinToken>) {
+fn print_next_step(token: &v1::AgentToken, join: Option<&v1::JoinToken>) {
     let Some(join) = join else {
         output::note("the token is shown only once; set it as VIGILMON_AGENT_TOKEN on the agent");
         return output::note(
@@ -126,7 +127,19 @@ fn print_next_step(join: Option<&v1::JoinToken>) {
         join.addresses.join(", ")
     ));
     output::note("the token is shown only once; start an agent with it:");
-    output::note("  VIGILMON_AGENT_TOKEN=TOKEN vigilmon-agent");
+    // The secret goes only to stdout, because stderr often ends up in a log.
+    let start = StartCommand {
+        token: "TOKEN",
+        region: &token.region,
+        has_name: !token.agent_name.is_empty(),
+        addresses: &join.addresses,
+        allow_private: false,
+    };
+    output::note(&format!("  {}", start.shell()));
+    output::note("or with Docker:");
+    for line in start.docker().lines() {
+        output::note(&format!("  {line}"));
+    }
 }
 
 /// The notes for a token that created its region. A mistyped region would vote on every new monitor.
