@@ -8,9 +8,9 @@ use crate::monitor::{CAPABILITIES, ping};
 #[must_use]
 pub fn cause(build: &str, capabilities: &[String], coordinator: &str) -> Option<String> {
     let versions = sort_key(build).zip(sort_key(coordinator));
-    let older = versions
-        .is_some_and(|(agent, own)| agent < own)
-        .then(|| format!("runs version {build}, which is older than the coordinator's {coordinator}"));
+    let older = versions.is_some_and(|(agent, own)| agent < own).then(|| {
+        format!("runs version {build}, which is older than the coordinator's {coordinator}")
+    });
     // A current agent omits `ping` if its host does not allow ICMP sockets.
     let missing: Vec<&str> = CAPABILITIES
         .iter()

@@ -81,7 +81,10 @@ mod tests {
             addresses: &["https://example.org:8441".to_owned()],
             allow_private: false,
         };
-        assert_eq!(remote.shell(), "VIGILMON_AGENT_TOKEN=vtj_abc vigilmon-agent");
+        assert_eq!(
+            remote.shell(),
+            "VIGILMON_AGENT_TOKEN=vtj_abc vigilmon-agent"
+        );
         assert_eq!(
             remote.docker().replace("\\\n  ", ""),
             "docker run -d --name vigilmon-eu --restart unless-stopped --read-only --cap-drop ALL \

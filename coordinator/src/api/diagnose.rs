@@ -50,7 +50,11 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
     };
     let disk = surroundings.data.as_deref();
     let disk = disk.and_then(|directory| DiskSpace::measure(directory).ok());
-    findings.push(host::store(state + history, disk, surroundings.min_free_space));
+    findings.push(host::store(
+        state + history,
+        disk,
+        surroundings.min_free_space,
+    ));
     let open = ctx.incidents(true);
     findings.extend(incidents::monitors(&open, monitors));
     findings.extend(incidents::incidents(&open, now));

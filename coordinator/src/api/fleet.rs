@@ -17,6 +17,7 @@ use crate::store::{AgentTokenRecord, RegionRecord};
 mod enrollment;
 
 use enrollment::TokenRequest;
+pub(crate) use enrollment::default_join_addresses;
 
 /// Most rejected monitors that are answered of an agent.
 const REJECTED_MAX: usize = 100;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::docs::blocks;
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::scene::{EVERY, HOOK, SOON, Scene, close, duration, options, place};
@@ -131,6 +132,9 @@ fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
     scene.let_slots_pass(12);
     let shown = scene.cli.ok(&["monitor", "show", "a"]);
     assert!(shown.contains("the region is quarantined"), "{shown}");
+    let agents = Visitor::operator(&scene.up).get("/agents");
+    let agents = agents.shows("Quarantined:").shows(told.incident());
+    assert!(agents.body.find("id=\"r-us-east\"") < agents.body.find("id=\"r-eu-west\""));
     assert_eq!(scene.receiver.messages(HOOK).len(), 1);
 
     sites.behave(Behaviour::status(503));

@@ -1,6 +1,7 @@
 //! The built programs among real servers: what a user would see.
 
 mod accounts;
+mod admin_pages;
 mod agent_program;
 mod agent_storage;
 mod agents;

@@ -8,6 +8,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use vigilmon_tests::background;
 use vigilmon_tests::network::Network;
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::visitor::Visitor;
 
 use crate::ping::{MACHINES, Machine};
 use crate::scene::{HOOK, SOON, Scene};
@@ -47,6 +48,8 @@ fn a_blind_region_is_one_message_and_the_answers_that_it_gets_count() {
     );
     let doctor = scene.cli.run(&["doctor"]).out;
     assert!(doctor.contains("the agent is blind"), "{doctor}");
+    let agents = Visitor::operator(&scene.up).get("/agents");
+    assert!(!agents.shows("\"pill\">blind<").body.contains("quarantined"));
     site.behave(Behaviour::status(503));
     scene.wait_for("incident.opened", "site");
     assert!(scene.told("db").is_empty());

@@ -177,7 +177,11 @@ mod tests {
             (1, "0", FindingLevel::Ok),
             (50, "60GB", FindingLevel::Warn),
         ] {
-            assert_eq!(store_with(free, min_free).level(), level, "{free} {min_free}");
+            assert_eq!(
+                store_with(free, min_free).level(),
+                level,
+                "{free} {min_free}"
+            );
         }
         let text = store_with(9, "10%").text;
         assert_eq!(text, "5 MB stored, 9000 MB free (9% of the disk)");

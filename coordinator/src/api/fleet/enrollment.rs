@@ -81,16 +81,38 @@ impl TokenRequest {
             self.agent_name.clone(),
         );
         let token = token.map_err(cannot_create)?;
-        let shown = |url: &Url| format!("https://{}", vigilmon_common::proxy::authority(url));
         Ok(Some(v1::JoinToken {
             secret: token.encode().expose().to_owned(),
-            addresses: join.addresses.iter().map(shown).collect(),
-            warning: join.warning.clone(),
+            ..join.to_wire()
         }))
     }
 }
 
+/// The addresses and the warning that a join token would have by default. This creates no token, so
+/// the secret is empty.
+pub(crate) async fn default_join_addresses(
+    ctx: &Admin,
+    caller_endpoint: &str,
+) -> Result<v1::JoinToken> {
+    let request = v1::CreateAgentTokenRequest {
+        caller_endpoint: caller_endpoint.to_owned(),
+        ..Default::default()
+    };
+    let join = Join::prepare(ctx, &request, &mut Problems::none()).await?;
+    Ok(join.as_ref().map(Join::to_wire).unwrap_or_default())
+}
+
 impl Join {
+    /// Without the secret.
+    fn to_wire(&self) -> v1::JoinToken {
+        let shown = |url: &Url| format!("https://{}", vigilmon_common::proxy::authority(url));
+        v1::JoinToken {
+            secret: String::new(),
+            addresses: self.addresses.iter().map(shown).collect(),
+            warning: self.warning.clone(),
+        }
+    }
+
     /// Returns `None` after adding invalid addresses to `problems`.
     async fn prepare(
         ctx: &Admin,

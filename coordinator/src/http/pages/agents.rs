@@ -1,35 +1,34 @@
-//! Agents, by region: who is here, who is not, and how they fare.
+//! The project's agents by region, with problems first.
+
+use std::collections::{BTreeMap, HashSet};
 
 use askama::Template;
 use axum::extract::State;
-use axum::response::Response;
+use vigilmon_common::id::IncidentId;
 use vigilmon_common::name::Region;
 use vigilmon_common::plural::counted;
+use vigilmon_common::project::Project;
+use vigilmon_common::time::Time;
+use vigilmon_proto::{convert, v1};
 
+use self::condition::{AgentState, Problem, Quarantines};
+use self::revoke::{Confirmation, RegionUse};
 use super::format::When;
-use super::{Frame, Pages, Wanted};
-use crate::api::{AgentView, Resources, Viewer};
+use super::{Frame, PageResult, Pages, Wanted};
+use crate::api::{self, Admin, AgentView, Resources, Viewer};
 
-/// Monitors that an agent cannot check, of which it is said why.
-const REJECTS: usize = 5;
+pub(super) mod add;
+mod condition;
+mod handoff;
+pub(super) mod revoke;
 
-struct AgentRow {
-    id: String,
-    name: String,
-    state: &'static str,
-    since: When,
-    monitors: String,
-    build: String,
-    load: String,
-    faults: Vec<String>,
-}
+/// New join tokens that have not been displayed yet.
+pub(super) type JoinTokens = handoff::Handoff<add::Instructions>;
 
-struct RegionCard {
-    id: String,
-    name: String,
-    summary: String,
-    agents: Vec<AgentRow>,
-}
+/// The entry in the navigation.
+const HERE: &str = "agents";
+/// The most unused tokens that are listed.
+const UNUSED_TOKENS_MAX: usize = 50;
 
 #[derive(Template)]
 #[template(path = "pages/agents.html", blocks = ["main"])]
@@ -37,139 +36,236 @@ struct AgentsPage {
     frame: Frame,
     /// The REST URL that creates an agent token in this project.
     token_url: String,
+    example_region: String,
     verdict: (&'static str, String),
     regions: Vec<RegionCard>,
-    /// The ID and display name of each region that the operator shares with this project.
-    shared: Vec<(Region, String)>,
+    shared: Vec<SharedRegion>,
+    /// Valid tokens that no agent uses, newest first. Empty unless the user is an admin.
+    unused_tokens: Vec<AgentToken>,
+    unlisted_tokens: usize,
 }
 
-impl AgentsPage {
-    /// An ID that is probably free. Region IDs are unique across projects.
-    fn example_region(&self) -> String {
-        let name = &self.frame.project.name;
-        let id = format!("{name}-office");
-        Region::parse(&id).map_or_else(|_| name.to_string(), |_| id)
-    }
+/// A region that the operator shares with this project. Its agents are hidden.
+struct SharedRegion {
+    id: Region,
+    name: String,
+    quarantine: Option<IncidentId>,
 }
 
-/// The page of agents.
-pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
-    let frame = Frame::new(&pages, &ctx, "agents", "Agents");
-    let page = {
-        let directory = ctx.resources();
-        let regions = directory.regions().keys();
-        let shared = directory.shared_region_ids().into_iter();
-        let shared: Vec<_> = shared
-            .map(|id| (id.clone(), directory.display_name(&id)))
-            .collect();
-        let public_url = pages.public_url.as_str().trim_end_matches('/');
-        let project = &frame.project.name;
-        let token_url = format!("{public_url}/api/v1/agent-tokens?project={project}");
-        AgentsPage {
-            token_url,
-            frame,
-            verdict: verdict(&directory, shared.len()),
-            shared,
-            regions: regions.map(|region| card(region, &directory)).collect(),
-        }
-    };
-    wanted.answer(&page.frame, &page, &page.as_main())
+struct RegionCard {
+    id: String,
+    name: String,
+    summary: String,
+    /// The state by which regions are sorted.
+    worst: AgentState,
+    agents: Vec<AgentRow>,
 }
 
-fn state(agent: &AgentView) -> &'static str {
-    match (agent.record.revoked_at, agent.session) {
-        (Some(_), _) => "revoked",
-        (None, Some(_)) => "connected",
-        (None, None) => "lost",
-    }
+struct AgentRow {
+    id: String,
+    name: String,
+    state: AgentState,
+    is_connected: bool,
+    since: When,
+    monitors: String,
+    build: String,
+    load: String,
+    problems: Vec<Problem>,
+    /// `None` if the agent is already revoked.
+    revoke: Option<Confirmation>,
 }
 
-fn verdict(directory: &Resources, shared: usize) -> (&'static str, String) {
-    let agents = directory.agents().values();
-    let (mut here, mut lost) = (0, 0);
-    for agent in agents {
-        here += usize::from(state(agent) == "connected");
-        lost += usize::from(state(agent) == "lost");
-    }
-    match (here, lost) {
-        (0, 0) if shared > 0 => ("unknown", counted(shared, "shared region")),
-        (0, 0) => ("unknown", "No agents yet".to_owned()),
-        (here, 0) => ("up", format!("{} connected", counted(here, "agent"))),
-        (here, lost) => {
-            let all = counted(here + lost, "agent");
-            ("degraded", format!("{here} of {all} connected"))
-        }
-    }
+struct AgentToken {
+    id: String,
+    region: String,
+    /// Empty if any name can use the token.
+    agent_name: String,
+    label: String,
+    created: Option<When>,
+    is_valid: bool,
 }
 
-fn card(region: &Region, directory: &Resources) -> RegionCard {
-    let agents = directory.agents().values();
-    let mut agents: Vec<&AgentView> = agents.filter(|a| a.record.region == *region).collect();
-    // Who is missing comes first; who may not come back comes last.
-    agents.sort_by_key(|a| {
-        let place = match state(a) {
-            "lost" => 0,
-            "connected" => 1,
-            _ => 2,
+impl AgentToken {
+    /// The project's agent tokens, newest first.
+    async fn list(ctx: &Admin) -> api::Result<Vec<Self>> {
+        let request = v1::ListAgentTokensRequest::default();
+        let tokens = api::fleet::list_agent_tokens(ctx, request).await?.tokens;
+        let now = ctx.now();
+        let of = |token: v1::AgentToken| Self {
+            is_valid: token.revoke_time.is_none()
+                && token.expire_time.is_none_or(|at| convert::time(&at) > now),
+            created: token.create_time.as_ref().map(convert::time).map(When::ago),
+            id: token.id,
+            region: token.region,
+            agent_name: token.agent_name,
+            label: token.label,
         };
-        (place, a.record.name.clone())
-    });
-    let here = agents.iter().filter(|a| a.session.is_some()).count();
-    RegionCard {
-        id: region.to_string(),
-        name: directory.display_name(region),
-        summary: match here {
-            0 if agents.is_empty() => String::new(),
-            0 => "no agents connected, so this region cannot vote".to_owned(),
-            here => format!("{} connected", counted(here, "agent")),
-        },
-        agents: agents.into_iter().map(|a| row(a, directory)).collect(),
+        Ok(tokens.into_iter().map(of).collect())
     }
 }
 
-fn row(agent: &AgentView, directory: &Resources) -> AgentRow {
-    let health = agent.health.as_ref().filter(|_| agent.session.is_some());
-    let mut faults: Vec<String> = health
-        .map(|health| health.faults.iter().map(ToString::to_string).collect())
-        .unwrap_or_default();
-    let rejected = directory.rejected_by(agent);
-    for reject in rejected.iter().take(REJECTS) {
-        let monitor = directory.monitor_by_id(reject.monitor);
-        let name = monitor.map_or_else(
-            || reject.monitor.to_string(),
-            |monitor| monitor.spec.name.to_string(),
-        );
-        faults.push(format!("cannot check {name}: {}", reject.text));
+pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, HERE, "Agents");
+    let mut tokens = match Admin::try_from(&ctx) {
+        Ok(admin) => AgentToken::list(&admin).await?,
+        Err(_) => Vec::new(),
+    };
+    tokens.retain(|token| token.is_valid);
+    let (quarantines, now) = (condition::quarantines(&ctx), ctx.now());
+    let fleet = Fleet {
+        resources: ctx.resources(),
+        tokens: tokens.iter().map(|it| (it.id.as_str(), it)).collect(),
+        quarantines,
+        now,
+    };
+    let (regions, shared, used) = (fleet.cards(), fleet.shared(), fleet.used_tokens());
+    drop(fleet);
+
+    tokens.retain(|token| !used.contains(&token.id));
+    let unlisted_tokens = tokens.len().saturating_sub(UNUSED_TOKENS_MAX);
+    tokens.truncate(UNUSED_TOKENS_MAX);
+    let public_url = pages.public_url.as_str().trim_end_matches('/');
+    let project = &frame.project.name;
+    let page = AgentsPage {
+        token_url: format!("{public_url}/api/v1/agent-tokens?project={project}"),
+        example_region: example_region(&frame.project),
+        frame,
+        verdict: verdict(&regions, shared.len()),
+        regions,
+        shared,
+        unused_tokens: tokens,
+        unlisted_tokens,
+    };
+    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+}
+
+/// A region ID that is probably free. Region IDs are unique across projects.
+fn example_region(project: &Project) -> String {
+    if project.id.is_default() {
+        return "eu-west".to_owned();
     }
-    if rejected.len() > REJECTS {
-        let more = rejected.len() - REJECTS;
-        faults.push(format!("and {}", counted(more, "more monitor")));
+    let id = format!("{}-office", project.name);
+    Region::parse(&id).map_or_else(|_| project.name.to_string(), |_| id)
+}
+
+fn verdict(regions: &[RegionCard], shared: usize) -> (&'static str, String) {
+    let agents = regions.iter().flat_map(|region| &region.agents);
+    let agents = agents.filter(|agent| agent.state != AgentState::Revoked);
+    let total = agents.clone().count();
+    let connected = agents.clone().filter(|agent| agent.is_connected).count();
+    let impaired = agents.filter(|it| it.state < AgentState::Connected).count();
+    let all = counted(total, "agent");
+    match total {
+        0 if shared > 0 => ("unknown", counted(shared, "shared region")),
+        0 => ("unknown", "No agents yet".to_owned()),
+        _ if connected < total => ("degraded", format!("{connected} of {all} connected")),
+        _ if impaired > 0 => (
+            "degraded",
+            format!("{all} connected, {impaired} with problems"),
+        ),
+        _ => ("up", format!("{all} connected")),
     }
-    let load = health.map(|health| {
-        let late = vigilmon_common::duration::rounded(health.lateness_max);
-        let mut load = format!(
-            "{} running, maximum start delay {late}",
-            counted(health.running, "check")
-        );
-        if health.skipped > 0 {
-            load.push_str(&format!(", {} skipped", health.skipped));
+}
+
+/// Everything that the list is built from.
+struct Fleet<'a> {
+    resources: Resources<'a>,
+    /// The valid tokens by ID.
+    tokens: BTreeMap<&'a str, &'a AgentToken>,
+    quarantines: Quarantines,
+    now: Time,
+}
+
+impl Fleet<'_> {
+    fn shared(&self) -> Vec<SharedRegion> {
+        let region = |id: Region| SharedRegion {
+            name: self.resources.display_name(&id),
+            quarantine: self.quarantines.get(&id).copied(),
+            id,
+        };
+        let ids = self.resources.shared_region_ids();
+        ids.into_iter().map(region).collect()
+    }
+
+    /// The IDs of the tokens of agents that are not revoked.
+    fn used_tokens(&self) -> HashSet<String> {
+        let records = self.resources.agents().values().map(|agent| &agent.record);
+        let active = records.filter(|record| record.revoked_at.is_none());
+        active.map(|record| record.token.to_string()).collect()
+    }
+
+    fn cards(&self) -> Vec<RegionCard> {
+        let mut monitors: BTreeMap<&Region, usize> = BTreeMap::new();
+        let active = self.resources.monitors().filter(|monitor| !monitor.paused);
+        for region in active.flat_map(|monitor| &monitor.spec.regions) {
+            *monitors.entry(region).or_default() += 1;
         }
-        if health.unacked > 0 {
-            load.push_str(&format!(
-                ", {} not yet stored",
-                counted(health.unacked, "result")
-            ));
-        }
-        load
-    });
-    AgentRow {
-        id: agent.record.id.to_string(),
-        name: agent.record.name.to_string(),
-        state: state(agent),
-        since: When::ago(agent.since),
-        monitors: counted(agent.monitors, "monitor"),
-        build: agent.record.build.clone(),
-        load: load.unwrap_or_default(),
-        faults,
+        let card = |region| self.card(region, monitors.get(region).copied().unwrap_or_default());
+        let mut cards: Vec<RegionCard> = self.resources.regions().keys().map(card).collect();
+        cards.sort_by_key(|card| card.worst);
+        cards
     }
+
+    fn card(&self, region: &Region, monitors: usize) -> RegionCard {
+        let agents = self.resources.agents().values();
+        let agents = agents.filter(|agent| agent.record.region == *region);
+        let active = agents.clone().filter(|it| it.record.revoked_at.is_none());
+        let usage = RegionUse {
+            agents: active.collect(),
+            monitors,
+        };
+        let mut rows: Vec<AgentRow> = agents.map(|agent| self.row(agent, &usage)).collect();
+        rows.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
+        let connected = rows.iter().filter(|row| row.is_connected).count();
+        RegionCard {
+            id: region.to_string(),
+            name: self.resources.display_name(region),
+            summary: match connected {
+                0 if rows.is_empty() && monitors == 0 => String::new(),
+                0 => "no agents connected, so this region cannot vote".to_owned(),
+                count => format!("{} connected", counted(count, "agent")),
+            },
+            worst: match rows.first() {
+                _ if connected == 0 && monitors > 0 => AgentState::Disconnected,
+                Some(row) => row.state,
+                None => AgentState::Revoked,
+            },
+            agents: rows,
+        }
+    }
+
+    fn row(&self, agent: &AgentView, region: &RegionUse) -> AgentRow {
+        let record = &agent.record;
+        let problems = condition::problems(agent, &self.resources, &self.quarantines, self.now);
+        let token = self.tokens.get(record.token.to_string().as_str()).copied();
+        let is_active = record.revoked_at.is_none();
+        AgentRow {
+            id: record.id.to_string(),
+            name: record.name.to_string(),
+            state: problems
+                .first()
+                .map_or(AgentState::Connected, |it| it.state),
+            is_connected: agent.session.is_some(),
+            since: When::ago(record.revoked_at.unwrap_or(agent.since)),
+            monitors: counted(agent.monitors, "monitor"),
+            build: record.build.clone(),
+            load: load(agent).unwrap_or_default(),
+            problems,
+            revoke: is_active.then(|| Confirmation::of(agent, region, token)),
+        }
+    }
+}
+
+fn load(agent: &AgentView) -> Option<String> {
+    let health = agent.health.as_ref().filter(|_| agent.session.is_some())?;
+    let running = counted(health.running, "check");
+    let delay = vigilmon_common::duration::rounded(health.lateness_max);
+    let mut load = format!("{running} running, maximum start delay {delay}");
+    if health.skipped > 0 {
+        load += &format!(", {} skipped", health.skipped);
+    }
+    if health.unacked > 0 {
+        load += &format!(", {} not yet stored", counted(health.unacked, "result"));
+    }
+    Some(load)
 }

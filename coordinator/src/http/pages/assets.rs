@@ -35,6 +35,7 @@ const JS: &str = "text/javascript; charset=utf-8";
 static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!(CSS, "pages.css", [
         "css/base.css",
+        "css/agents.css",
         "css/annotations.css",
         "css/history.css",
     ]),

@@ -153,9 +153,10 @@ impl FromRequestParts<Pages> for Admin {
 fn lacks_role(viewer: &Viewer, required: RequiredRole) -> Response {
     let (limit, goal) = match required {
         RequiredRole::Viewer | RequiredRole::Editor => ("is read-only", "make changes"),
-        RequiredRole::Admin | RequiredRole::Operator => {
-            ("cannot access members, tokens or the audit log", "continue")
-        }
+        RequiredRole::Admin | RequiredRole::Operator => (
+            "cannot manage members, tokens or agents, or read the audit log",
+            "continue",
+        ),
     };
     let (role, required) = (viewer.role().as_str(), required.as_str());
     let text = format!("You are signed in with the {role} role, which {limit}.");

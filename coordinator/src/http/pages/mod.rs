@@ -49,6 +49,7 @@ mod agents;
 mod assets;
 mod channels;
 mod check;
+mod code_spans;
 mod cookie;
 mod favicon;
 mod fields;
@@ -63,6 +64,7 @@ mod incidents;
 mod list;
 mod live;
 mod monitor;
+mod not_found;
 mod oidc;
 mod overview;
 mod phases;
@@ -98,6 +100,7 @@ pub(super) struct Pages {
     /// What browsers have before the paths of the routes.
     base: BasePath,
     streams: Arc<Semaphore>,
+    join_tokens: agents::JoinTokens,
     /// Response times as they were drawn lately.
     charts: response_times::Charts,
     /// Tells this run of the process from others.
@@ -129,13 +132,18 @@ pub(super) fn router(
         gateway,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
         charts: response_times::Charts::default(),
+        join_tokens: agents::JoinTokens::default(),
         boot: format!("{:x}", random::number()).into(),
     };
-    Router::new()
-        .merge(routes::router())
-        .merge(project_path::router(
-            routes::router().with_state(pages.clone()),
-        ))
+    let same_origin = middleware::from_fn_with_state(pages.clone(), guard::same_origin);
+    // Fallbacks change nothing, so they are added after the guard.
+    let with_fallbacks = |router: Router<Pages>| {
+        router
+            .fallback(not_found::unknown_path)
+            .method_not_allowed_fallback(not_found::wrong_method)
+    };
+    let in_project = with_fallbacks(routes::router().layer(same_origin.clone()));
+    let router = routes::router()
         .route("/projects", get(switcher::redirect))
         .route("/projects/", get(switcher::redirect))
         .route("/sign-in", get(sign_in::page).post(sign_in::submit))
@@ -146,12 +154,11 @@ pub(super) fn router(
         .route("/account/oidc/callback", get(oidc::callback))
         .route("/assets/down.svg", get(favicon::serve))
         .route("/assets/{name}", get(assets::serve))
-        .layer(middleware::from_fn_with_state(
-            pages.clone(),
-            guard::same_origin,
-        ))
+        .layer(same_origin)
         // Outside the guard: apps send no `Origin`, and the link is the proof, not a cookie.
-        .route("/ack/{token}", get(ack::page).post(ack::press))
+        .route("/ack/{token}", get(ack::page).post(ack::press));
+    with_fallbacks(router)
+        .merge(project_path::router(in_project.with_state(pages.clone())))
         .layer(middleware::from_fn_with_state(pages.clone(), finish))
         .with_state(pages)
 }
@@ -209,6 +216,7 @@ struct Frame {
     role: &'static str,
     may_act: bool,
     is_admin: bool,
+    is_operator: bool,
     /// Whether the user signed in with an account, and not with a token or a sign-in link.
     has_account: bool,
     /// Whether the user can create the installation's first account.
@@ -241,6 +249,7 @@ impl Frame {
             role: ctx.role().as_str(),
             may_act: ctx.has_role(RequiredRole::Editor),
             is_admin: ctx.has_role(RequiredRole::Admin),
+            is_operator: ctx.has_role(RequiredRole::Operator),
             has_account: ctx.email().is_some(),
             offers_setup: ctx.has_role(RequiredRole::Operator) && !pages.accounts.has_accounts(),
             projects: switcher::ProjectList::for_menu(ctx),
@@ -470,6 +479,7 @@ mod tests {
         for folder in [
             "templates/pages",
             "templates/pages/account",
+            "templates/pages/agents",
             "templates/pages/settings",
             "assets",
             "assets/status",

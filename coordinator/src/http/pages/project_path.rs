@@ -6,13 +6,13 @@
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::LOCATION;
-use axum::http::{Extensions, HeaderValue, StatusCode};
-use axum::response::{IntoResponse, Response};
+use axum::http::{Extensions, HeaderValue};
+use axum::response::Response;
 use axum::routing::any;
 use tower::ServiceExt;
 use vigilmon_common::project::DEFAULT_PROJECT;
 
-use super::{Pages, Refusal};
+use super::{Pages, Refusal, not_found};
 
 const PREFIX: &str = "/projects/";
 
@@ -52,7 +52,7 @@ async fn forward(State(pages): State<Router>, request: Request) -> Response {
     let (name, page) = path.split_once('/').unwrap_or((path, ""));
     let query = head.uri.query().map(|query| format!("?{query}"));
     let Ok(uri) = format!("/{page}{}", query.unwrap_or_default()).parse() else {
-        return StatusCode::NOT_FOUND.into_response();
+        return not_found::page();
     };
     // Drops the path parameters of this route, which would precede those of the page.
     head.extensions.clear();

@@ -89,6 +89,11 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::take_back;
 
     Get       "/agents" agents::page;
+    Get       "/new/agent" agents::add::form;
+    Post      "/new/agent" agents::add::create;
+    Post      "/agents/{id}/revoke" agents::revoke::agent;
+    Get       "/agents/tokens/{id}" agents::add::token;
+    Post      "/agents/tokens/{id}/revoke" agents::revoke::token;
 
     Get       "/settings/members" settings::members::page;
     Post      "/settings/members" settings::members::invite;
@@ -102,6 +107,7 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Post      "/settings/tokens/{id}/revoke" settings::tokens::revoke;
     Get       "/settings/plan" settings::plan::page;
     Get       "/settings/audit" settings::audit::page;
+    Get       "/settings/diagnostics" settings::diagnostics::page;
     Get       "/settings/all-projects" switcher::page;
 };
 

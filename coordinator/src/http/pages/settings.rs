@@ -1,5 +1,5 @@
-//! The settings of a project: members, API tokens, plan usage and the audit log. Every role can
-//! view the plan. The other pages are for admins.
+//! The settings of a project: members, API tokens, plan usage, the audit log and diagnostics. Every
+//! role can view the plan. Diagnostics are for operators, and the other pages for admins.
 
 use axum::http::StatusCode;
 use vigilmon_common::account::MemberRole;
@@ -9,30 +9,39 @@ use vigilmon_proto::v1;
 use super::fields::in_words;
 
 pub(super) mod audit;
+pub(super) mod diagnostics;
 pub(super) mod members;
 pub(super) mod plan;
 pub(super) mod tokens;
 
 /// The entry in the navigation.
 const HERE: &str = "settings";
-/// The fields of the forms on these pages.
-const FIELDS: [&str; 4] = ["email", "label", "role", "ttl"];
+/// The fields of the forms that use [`FormErrors`].
+const FIELDS: [&str; 7] = [
+    "addresses",
+    "agent_name",
+    "email",
+    "label",
+    "region",
+    "role",
+    "ttl",
+];
 
 /// The errors of a form that is displayed again with its input.
-struct FormErrors(Problems);
+pub(super) struct FormErrors(pub(super) Problems);
 
 impl FormErrors {
-    fn none() -> Self {
+    pub(super) fn none() -> Self {
         Self(Problems::none())
     }
 
     /// The errors of one field.
-    fn of(&self, field: &str) -> String {
+    pub(super) fn of(&self, field: &str) -> String {
         self.matching(|other| other == field)
     }
 
     /// The errors that belong to no field, such as an exceeded quota.
-    fn general(&self) -> String {
+    pub(super) fn general(&self) -> String {
         self.matching(|field| !FIELDS.contains(&field))
     }
 
@@ -41,7 +50,7 @@ impl FormErrors {
         problems.map(in_words).collect::<Vec<_>>().join("\n")
     }
 
-    fn status(&self) -> StatusCode {
+    pub(super) fn status(&self) -> StatusCode {
         match self.0.is_empty() {
             true => StatusCode::OK,
             false => StatusCode::UNPROCESSABLE_ENTITY,

@@ -19,6 +19,8 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/alerts/channels/{reference}", &["$channel"]),
     ("/alerts/routing/{reference}", &["$route"]),
     ("/publish/pages/{reference}", &["$page", "zq7xmark-page"]),
+    ("/agents/{id}", &["$agent"]),
+    ("/agents/tokens/{id}", &["$agent_token"]),
     ("/settings/tokens/{id}", &["$token"]),
     (
         "/monitors/{reference}/{action}",
@@ -97,6 +99,7 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
                 request(is_post, format!("{base}{path}"), &[status]);
             }
             let allowed: &[u16] = match (names_victim, is_post) {
+                _ if path == "/settings/diagnostics" => &[403],
                 (true, _) => &[404],
                 (false, true) => &[200, 201, 303, 404, 422],
                 (false, false) => &[200, 303],

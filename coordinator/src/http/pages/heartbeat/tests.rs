@@ -102,6 +102,7 @@ pub(super) fn frame(may_act: bool) -> Frame {
         role: "editor",
         may_act,
         is_admin: false,
+        is_operator: false,
         has_account: false,
         offers_setup: false,
         projects: Default::default(),
