@@ -1,25 +1,14 @@
 // The entry point of every dashboard page. Scripts only enhance pages that work without them.
 
 import "./charts.js";
+import "./filters.js";
 import "./forms.js";
-import { leave, PART, refresh } from "./live.js";
 import "./history.js";
+import { leave, PART } from "./live.js";
 import { localize, nameZone } from "./times.js";
 import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";
 
 const main = document.getElementById("main");
-
-// Finding while typing; without scripts Enter does it.
-document.addEventListener("input", (event) => {
-  const form = event.target.closest("form[data-live]");
-  if (!form) return;
-  clearTimeout(form.timer);
-  form.timer = setTimeout(() => {
-    const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value));
-    history.replaceState(null, "", query.size ? `${form.action.split("?")[0]}?${query}` : form.action);
-    refresh();
-  }, 200);
-});
 
 // Closes the project switcher on Escape or a click elsewhere.
 const switcher = document.querySelector(".switcher");

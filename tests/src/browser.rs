@@ -103,6 +103,16 @@ impl Browser {
         self.ask(&format!("element/{id}/click"), &json!({}));
     }
 
+    /// Presses keys on the keyboard. `\u{e004}` is Tab and `\u{e007}` is Enter.
+    #[track_caller]
+    pub fn type_keys(&self, keys: &str) {
+        let stroke =
+            |key: char| ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
+        let strokes: Vec<Value> = keys.chars().flat_map(stroke).collect();
+        let keyboard = json!({ "type": "key", "id": "keyboard", "actions": strokes });
+        self.ask("actions", &json!({ "actions": [keyboard] }));
+    }
+
     /// Shows pages as on a screen of this width, in light or dark colours.
     #[track_caller]
     pub fn show_as(&self, width: u32, dark: bool) {

@@ -47,6 +47,7 @@ mod on_call;
 mod open_incidents;
 mod openapi;
 mod outbound_proxy;
+mod overview;
 mod overview_size;
 mod pages;
 mod ping;

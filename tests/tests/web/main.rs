@@ -10,6 +10,7 @@ mod dashboard;
 mod forms;
 mod heartbeats;
 mod history_bar;
+mod overview;
 mod sign_up;
 mod status_page;
 mod status_pages_form;

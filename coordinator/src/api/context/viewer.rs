@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::{Arc, RwLockReadGuard};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -68,6 +69,7 @@ impl Viewer {
         pub(crate) fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub(crate) fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
         pub(crate) fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
+        pub(crate) fn recent_uptime(of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime>;
         pub(crate) fn open_stream() -> Result<StreamPermit, Throttled>;
         pub(crate) fn usage() -> Usage;
         pub(crate) fn changes() -> watch::Receiver<u64>;

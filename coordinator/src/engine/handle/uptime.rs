@@ -1,6 +1,7 @@
 //! How much of the time monitors and heartbeats were up.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
@@ -71,6 +72,25 @@ impl Handle {
         figures
             .map(|((id, created), judged)| (id, log.of(id, created, judged, spans)))
             .collect()
+    }
+
+    /// The uptime of monitors, given with their creation times, in the last `period` of at most
+    /// [`IN_MEMORY`]. It is fast enough to sort all monitors by.
+    #[must_use]
+    pub fn recent_uptime(&self, of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime> {
+        let now = self.context.clock.now();
+        let span = Span {
+            from: now - period,
+            to: now,
+        };
+        let judged: Vec<Judged> = of.iter().map(|(id, _)| self.judged(*id)).collect();
+        let log = self.context.uptime.read();
+        let log = log.at(now);
+        let uptime = |(&(id, created), judged): (&(MonitorId, Time), Judged)| {
+            let [uptime] = log.of(id, created, judged, [span]);
+            uptime
+        };
+        of.iter().zip(judged).map(uptime).collect()
     }
 
     /// The uptime of monitors and heartbeats in a span, in their order. Beyond what is in memory it is

@@ -4,7 +4,7 @@
 //! Sorting and counting read the cached statuses; only what is on the page itself is asked of owners. So a
 //! page takes as long for a hundred thousand things as for a hundred, but for one pass over them.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 
 use serde::Deserialize;
 use vigilmon_common::id::MonitorId;
@@ -23,14 +23,12 @@ pub(super) struct Listed {
 }
 
 /// What is wanted; whatever cannot be read counts as absent.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub(super) struct Asked {
-    #[serde(default)]
-    q: String,
-    #[serde(default)]
-    status: String,
-    #[serde(default)]
-    page: String,
+    pub(super) q: String,
+    pub(super) status: String,
+    pub(super) page: String,
 }
 
 /// The position in a list that the API layer pages with tokens.
@@ -60,13 +58,15 @@ impl Cursor {
     }
 }
 
-/// Which of them, and which page.
+/// The search text, status and page of a list.
 pub(super) struct Filter {
-    listed: &'static Listed,
-    text: String,
-    /// The place of a status among the words.
-    status: Option<usize>,
-    page: usize,
+    pub(super) listed: &'static Listed,
+    pub(super) text: String,
+    /// An index into the list's words.
+    pub(super) status: Option<usize>,
+    pub(super) page: usize,
+    /// Further parameters that every link keeps.
+    pub(super) other: Vec<(&'static str, String)>,
 }
 
 impl Filter {
@@ -75,8 +75,9 @@ impl Filter {
         Self {
             listed,
             text: asked.q.trim().chars().take(TEXT_MAX).collect(),
-            status: words.position(|word| *word == asked.status),
-            page: asked.page.parse().unwrap_or(1).max(1),
+            status: words.position(|word| word.eq_ignore_ascii_case(asked.status.trim())),
+            page: asked.page.trim().parse().unwrap_or(1).max(1),
+            other: Vec::new(),
         }
     }
 
@@ -86,8 +87,13 @@ impl Filter {
         self.text.is_empty() || texts().any(|text| contains(&text, &self.text))
     }
 
-    /// The address of the list, narrowed like this but for what is given.
+    /// The link to this list with another status and page.
     fn path(&self, status: Option<usize>, page: usize) -> String {
+        with_query(self.listed.path, &self.query(status, page))
+    }
+
+    /// The query string of [`Self::path`], without `?`.
+    pub(super) fn query(&self, status: Option<usize>, page: usize) -> String {
         let mut query = url::form_urlencoded::Serializer::new(String::new());
         if !self.text.is_empty() {
             query.append_pair("q", &self.text);
@@ -95,21 +101,27 @@ impl Filter {
         if let Some(word) = status.and_then(|place| self.listed.words.get(place)) {
             query.append_pair("status", word);
         }
+        query.extend_pairs(&self.other);
         if page > 1 {
             query.append_pair("page", &page.to_string());
         }
-        match query.finish() {
-            query if query.is_empty() => self.listed.path.to_owned(),
-            query => format!("{}?{query}", self.listed.path),
-        }
+        query.finish()
     }
 }
 
-/// Whether one contains the other, whatever the case of letters and however accents were typed.
-fn contains(hay: &str, needle: &str) -> bool {
+/// Appends a query string to a path, unless it is empty.
+pub(super) fn with_query(path: &str, query: &str) -> String {
+    match query {
+        "" => path.to_owned(),
+        _ => format!("{path}?{query}"),
+    }
+}
+
+/// Substring search that ignores case and Unicode normalization.
+pub(super) fn contains(hay: &str, needle: &str) -> bool {
     if !needle.is_ascii() {
         let folded = |text: &str| composed(&text.to_lowercase()).into_owned();
-        return folded(hay).contains(&folded(needle));
+        return !hay.is_ascii() && folded(hay).contains(&folded(needle));
     }
     let (hay, needle) = (hay.as_bytes(), needle.as_bytes());
     needle.is_empty()
@@ -129,17 +141,52 @@ pub(super) struct Candidate {
     pub(super) wanted: bool,
 }
 
-/// What is on a page, and how much there is.
+/// The part of a sorted list that one page shows.
+#[derive(Clone, Copy)]
+pub(super) struct Window {
+    page: usize,
+    size: usize,
+    total: usize,
+}
+
+impl Window {
+    /// A page beyond the end becomes the last page.
+    pub(super) fn new(page: usize, size: usize, total: usize) -> Self {
+        let page = page.clamp(1, total.div_ceil(size).max(1));
+        Self { page, size, total }
+    }
+
+    const fn start(self) -> usize {
+        (self.page - 1) * self.size
+    }
+
+    fn end(self) -> usize {
+        (self.page * self.size).min(self.total)
+    }
+
+    /// Returns the page's items in order, in linear time. `items` must have the window's total length.
+    pub(super) fn sort<T>(self, items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) -> &[T] {
+        let (start, end) = (self.start(), self.end());
+        if end < items.len() {
+            items.select_nth_unstable_by(end, &compare);
+        }
+        if start > 0 {
+            items[..end].select_nth_unstable_by(start, &compare);
+        }
+        let shown = &mut items[start..end];
+        shown.sort_unstable_by(&compare);
+        shown
+    }
+}
+
+/// The rows of a page, and the size of the list.
 pub(super) struct Selected {
     pub(super) ids: Vec<MonitorId>,
-    /// By place among the words, whatever status is wanted.
+    /// The matches for each of the list's words, regardless of the status filter.
     pub(super) counts: Vec<usize>,
-    /// All that match, on all pages.
-    found: usize,
-    /// All that exist.
-    exist: usize,
-    /// The page that is shown.
-    page: usize,
+    /// The size of the unfiltered list.
+    pub(super) exist: usize,
+    pub(super) window: Window,
 }
 
 impl Selected {
@@ -160,22 +207,13 @@ impl Selected {
                 found.push((one.rank, Reverse(newest), place, one.id));
             }
         }
-        let many = found.len();
-        let page = filter.page.min(many.div_ceil(PAGE).max(1));
-        let end = page * PAGE;
-        if end < many {
-            // What comes behind the page need not be in order.
-            found.select_nth_unstable(end);
-            found.truncate(end);
-        }
-        found.sort_unstable();
-        let shown = found.into_iter().skip((page - 1) * PAGE);
+        let window = Window::new(filter.page, PAGE, found.len());
+        let shown = window.sort(&mut found, Ord::cmp);
         Self {
-            ids: shown.map(|(.., id)| id).collect(),
+            ids: shown.iter().map(|(.., id)| *id).collect(),
             counts,
-            found: many,
             exist,
-            page,
+            window,
         }
     }
 }
@@ -199,6 +237,8 @@ pub(super) struct Around {
     pub(super) found: usize,
     pub(super) first: usize,
     pub(super) last: usize,
+    /// What the pages consist of, if not rows.
+    pub(super) unit: Option<&'static str>,
     pub(super) before: Option<String>,
     pub(super) after: Option<String>,
 }
@@ -213,9 +253,9 @@ impl Around {
             here: filter.status == Some(place),
         };
         let chips = words.iter().enumerate().map(chip);
-        let page = selected.page;
-        let first = (page - 1) * PAGE + 1;
-        let more = page * PAGE < selected.found;
+        let window = selected.window;
+        let page = window.page;
+        let more = window.end() < window.total;
         Self {
             path: filter.listed.path,
             text: filter.text.clone(),
@@ -229,9 +269,10 @@ impl Around {
             // A status that nothing has is not offered, but for the one that is shown.
             chips: chips.filter(|chip| chip.count > 0 || chip.here).collect(),
             exist: selected.exist,
-            found: selected.found,
-            first,
-            last: first + selected.ids.len().saturating_sub(1),
+            found: window.total,
+            first: window.start() + 1,
+            last: window.end(),
+            unit: None,
             before: (page > 1).then(|| filter.path(filter.status, page - 1)),
             after: more.then(|| filter.path(filter.status, page + 1)),
         }
@@ -296,6 +337,19 @@ mod tests {
     }
 
     #[test]
+    fn the_pages_together_are_the_sorted_list() {
+        let shuffled: Vec<usize> = (0..101).map(|n| n * 37 % 101).collect();
+        let page = |page| {
+            let mut items = shuffled.clone();
+            let window = Window::new(page, 20, items.len());
+            window.sort(&mut items, Ord::cmp).to_vec()
+        };
+        assert!((1..=6).flat_map(page).eq(0..101));
+        assert_eq!(page(usize::MAX), [100]);
+        assert!(Window::new(3, 20, 0).sort(&mut [0; 0], Ord::cmp).is_empty());
+    }
+
+    #[test]
     fn a_page_has_the_worst_and_of_those_what_changed_last() {
         let id = |n: usize| MonitorId::from_bytes([u8::try_from(n).unwrap(); 16]);
         let candidates = || {
@@ -310,9 +364,9 @@ mod tests {
         assert_eq!(first.ids[..4], [id(67), id(7), id(0), id(1)]);
         assert_eq!((first.ids.len(), first.counts), (PAGE, vec![2, 118]));
         let last = Selected::of(&asked("", "", "9"), candidates());
-        assert_eq!((last.page, last.ids.len()), (3, 20));
+        assert_eq!((last.window.page, last.ids.len()), (3, 20));
         assert_eq!(last.ids[19], id(119));
         let down = Selected::of(&asked("", "down", ""), candidates());
-        assert_eq!((down.found, down.exist), (2, 120));
+        assert_eq!((down.window.total, down.exist), (2, 120));
     }
 }

@@ -1,98 +1,44 @@
-//! The overview: all monitors, the worst first, and in one line how the heartbeats stand.
-
-use std::collections::HashMap;
+//! The overview: the list of monitors with its filters, and a summary of the heartbeats.
 
 use askama::Template;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::response::Response;
-use vigilmon_common::decide::{Readings, Status, StatusSummary, View};
-use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::Monitor;
-use vigilmon_common::name::Region;
-use vigilmon_common::plural::counted;
+use vigilmon_common::decide::{Status, StatusSummary};
 
-use super::format::{When, measured, said, vote};
+use self::controls::Controls;
+pub(super) use self::query::OverviewQuery;
+use self::rows::Section;
 use super::heartbeats::{self, Summary};
-use super::history_bar::{HistoryBar, HistoryBars};
-use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
+use super::list::{Around, so_many};
 use super::silences::Silences;
 use super::system_incidents::SystemIncidents;
 use super::{Frame, PageResult, Pages, Wanted, see_other, uptime};
-use crate::api::{Resources, UptimeLately, Viewer};
+use crate::api::Viewer;
 
-/// A monitor with more regions shows its votes without their names.
-const NAMED_MAX: usize = 4;
+mod controls;
+mod order;
+mod query;
+pub(super) mod rows;
+mod selection;
 
-/// The words of the statuses that the list can be narrowed to, the worst first.
-const WORDS: [&str; 6] = ["down", "failing", "degraded", "unknown", "up", "paused"];
-static LISTED: Listed = Listed {
-    path: "/",
-    words: &WORDS,
-};
+/// The states that the list can be filtered by, the worst first.
+pub(super) const WORDS: [&str; 6] = ["down", "failing", "degraded", "unknown", "up", "paused"];
+/// The rank of `up`. Lower ranks need attention.
+const HEALTHY: usize = 4;
 
-/// The place among [`WORDS`]: how bad it is.
-fn rank(summary: &StatusSummary) -> usize {
+/// The number of monitors for each of [`WORDS`].
+type Counts = [usize; WORDS.len()];
+
+/// A monitor's index in [`WORDS`].
+pub(super) fn rank(summary: &StatusSummary) -> usize {
     match (summary.status, summary.failing) {
         (Status::Down, _) => 0,
         (Status::Up | Status::Degraded | Status::Unknown, true) => 1,
         (Status::Degraded, false) => 2,
         (Status::Unknown, false) => 3,
-        (Status::Up, false) => 4,
+        (Status::Up, false) => HEALTHY,
         (Status::Paused, _) => 5,
     }
-}
-
-/// Picks the monitors of a page.
-fn select(
-    directory: &Resources,
-    statuses: &HashMap<MonitorId, StatusSummary>,
-    filter: &Filter,
-) -> Selected {
-    let candidate = |monitor: &std::sync::Arc<Monitor>| {
-        let summary = statuses.get(&monitor.id)?;
-        let rank = rank(summary);
-        Some(Candidate {
-            id: monitor.id,
-            rank,
-            since: (rank < 4).then_some(summary.since),
-            wanted: filter.wants(|| texts(monitor)),
-        })
-    };
-    Selected::of(filter, directory.monitors().filter_map(candidate))
-}
-
-/// What a monitor is found by: its name, its target as it is shown, its labels.
-fn texts(monitor: &Monitor) -> impl Iterator<Item = String> {
-    let spec = &monitor.spec;
-    let labels = spec
-        .labels
-        .iter()
-        .map(|(key, value)| format!("{key}={value}"));
-    [spec.name.to_string(), spec.kind.target()]
-        .into_iter()
-        .chain(labels)
-}
-
-struct Vote {
-    vote: &'static str,
-    name: String,
-    said: String,
-}
-
-struct Row {
-    id: String,
-    name: String,
-    target: String,
-    status: &'static str,
-    /// Down in some regions only.
-    failing: bool,
-    since: When,
-    uptime: uptime::Listed,
-    why: String,
-    bar: HistoryBar,
-    response_time: String,
-    votes: Vec<Vote>,
-    named: bool,
 }
 
 #[derive(Template)]
@@ -104,8 +50,13 @@ struct OverviewPage {
     verdict: (&'static str, String),
     /// How the heartbeats stand, where there are any.
     heartbeats: Option<Summary>,
+    query: OverviewQuery,
+    wall_link: String,
     around: Around,
-    rows: Vec<Row>,
+    controls: Controls,
+    /// The uptime period in words.
+    period: &'static str,
+    sections: Vec<Section>,
 }
 
 /// The overview.
@@ -113,15 +64,20 @@ pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
     wanted: Wanted,
-    Query(asked): Query<Asked>,
+    query: OverviewQuery,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "overview", "Overview");
-    let filter = Filter::of(&LISTED, &asked);
-    let selected = select(&ctx.resources(), &ctx.statuses().read(), &filter);
-    let views = ctx.views(Some(&selected.ids)).await?;
-    let mut bars = HistoryBars::load(&ctx, &selected.ids).await?;
-    let uptimes = ctx.uptime_lately(&selected.ids);
-    let around = Around::new(&filter, &selected);
+    let selection = selection::select(&ctx, &query);
+    let sections = rows::sections(&ctx, &query, &selection).await?;
+    let controls = Controls::new(&ctx.resources(), &query);
+    let around = Around {
+        unit: query.group.is_some().then_some("groups"),
+        ..Around::new(&query.list_filter(), &selection.selected)
+    };
+    let subject = match query.is_filtered() {
+        true => "matching monitor",
+        false => "monitor",
+    };
     let page = OverviewPage {
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),
@@ -129,25 +85,22 @@ pub(super) async fn page(
             let total = frame.heartbeats.iter().sum();
             heartbeats::verdict(&frame.heartbeats, total, "heartbeat")
         } else {
-            verdict(&selected.counts, around.exist, &listed("monitor", &around))
+            verdict(&selection.selected.counts, around.exist, subject)
         },
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,
-        rows: rows(
-            &ctx.resources(),
-            &views,
-            &uptimes,
-            &ctx.readings().read(),
-            &mut bars,
-            &selected.ids,
-        ),
+        controls,
+        period: uptime::SPANS[query.period],
+        wall_link: query.filters().link("/wall"),
+        query,
+        sections,
         frame,
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
-/// The first thing that is read: how bad it is.
-fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
+/// The page heading: the worst state, and how many monitors have it.
+pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
     let of = |count: usize| so_many(count, total, what);
     let [down, failing, degraded, unknown, up, _] = counts else {
@@ -171,68 +124,6 @@ fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String)
 /// The overview is the list of monitors.
 pub(super) async fn redirect(_: Viewer) -> Response {
     see_other("/")
-}
-
-fn rows(
-    directory: &Resources,
-    views: &HashMap<MonitorId, View>,
-    uptimes: &HashMap<MonitorId, UptimeLately>,
-    readings: &HashMap<MonitorId, Readings>,
-    bars: &mut HistoryBars,
-    ids: &[MonitorId],
-) -> Vec<Row> {
-    let row = |id: &MonitorId| {
-        let (monitor, view) = (directory.monitor_by_id(*id)?, views.get(id)?);
-        let name = |region: &Region| directory.display_name(region);
-        let votes = view.regions.iter().map(|region| Vote {
-            vote: vote(region.standing),
-            name: name(&region.region),
-            said: said(region),
-        });
-        Some(Row {
-            id: id.to_string(),
-            name: monitor.spec.name.to_string(),
-            target: monitor.spec.kind.target(),
-            status: view.status.as_str(),
-            failing: view.status != Status::Down && view.failing_since.is_some(),
-            since: When::ago(view.since),
-            uptime: uptime::Listed::of(uptimes.get(id)),
-            why: why(view, &name),
-            bar: bars.take(*id),
-            response_time: readings
-                .get(id)
-                .and_then(|it| it.response_time)
-                .map(measured)
-                .unwrap_or_default(),
-            votes: votes.collect(),
-            named: view.regions.len() <= NAMED_MAX,
-        })
-    };
-    ids.iter().filter_map(row).collect()
-}
-
-/// What fails and where; or why nothing is known.
-fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
-    let failing = view.regions.iter().filter(|r| vote(r.standing) == "down");
-    let mut reasons: Vec<String> = Vec::new();
-    let mut regions = Vec::new();
-    for region in failing {
-        let said = said(region);
-        if !reasons.contains(&said) {
-            reasons.push(said);
-        }
-        regions.push(name(&region.region));
-    }
-    if regions.is_empty() {
-        return view.reason.clone();
-    }
-    let all = counted(view.regions.len(), "region");
-    format!(
-        "{} — {}, {} of {all}",
-        reasons.join(", "),
-        regions.join(", "),
-        regions.len()
-    )
 }
 
 #[cfg(test)]

@@ -1,5 +1,4 @@
-//! Uptime as pages show it: each span where there is room, else the last 30 days with the others in a
-//! tooltip.
+//! Uptime figures for pages: every period on detail pages, and one period in lists.
 
 use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
@@ -7,8 +6,9 @@ use crate::api::UptimeLately;
 
 /// The spans of [`LATELY`] for people.
 pub(super) const SPANS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
-/// The place of the one that narrow lists show: a bad night is still seen in it, and a bad minute is not all.
-const LISTED: usize = 2;
+/// The index of the period that lists show by default. In 30 days, a night's outage is still
+/// visible and a minute's does not dominate.
+pub(super) const LISTED: usize = 2;
 /// Where nothing was observed.
 const NONE: &str = "–";
 
@@ -21,11 +21,6 @@ pub(super) struct Figure {
 }
 
 impl Figure {
-    /// Whether a list with room for one span shows this one.
-    pub(super) fn is_listed(&self) -> bool {
-        self.span == SPANS[LISTED]
-    }
-
     fn of((span, uptime): (&'static str, &Uptime)) -> Self {
         Self {
             span,
@@ -44,7 +39,6 @@ pub(super) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
 /// The uptime in a row of a list.
 pub(super) struct Listed {
     pub(super) uptime: String,
-    pub(super) figures: Vec<Figure>,
     /// What all spans say.
     pub(super) title: String,
 }
@@ -59,13 +53,16 @@ impl Listed {
         Self {
             uptime: uptimes.map_or_else(|| NONE.to_owned(), |all| shown(&all[LISTED])),
             title: format!("Uptime in the last {}", all.collect::<Vec<_>>().join(", ")),
-            figures,
         }
     }
 }
 
 fn shown(uptime: &Uptime) -> String {
-    let share = uptime.uptime();
+    percentage(uptime.uptime())
+}
+
+/// A percentage, or a dash if nothing was observed.
+pub(super) fn percentage(share: Option<Percent>) -> String {
     share.map_or_else(|| NONE.to_owned(), |share| share.to_string())
 }
 
@@ -91,8 +88,6 @@ mod tests {
         });
         let listed = Listed::of(Some(&uptimes));
         assert_eq!(listed.uptime, "99.86%");
-        let narrow: Vec<bool> = listed.figures.iter().map(Figure::is_listed).collect();
-        assert_eq!(narrow, [false, false, true, false]);
         assert_eq!(
             listed.title,
             "Uptime in the last 24 hours: 95.83%, 7 days: 99.40%, 30 days: 99.86%, \

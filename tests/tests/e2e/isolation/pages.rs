@@ -112,6 +112,7 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
     }
     // The intruder's own pages offer channels, regions and monitors to choose from.
     for path in [
+        "/?label=!team&type=http&group=team&sort=uptime&period=7d",
         "/monitors/$own_monitor",
         "/monitors/$own_monitor/edit",
         "/heartbeats/$own_heartbeat",

@@ -1,0 +1,69 @@
+// @ts-check
+// Applies the filters of a list as they change, and keeps them and the collapsed groups in the URL.
+
+import { refresh } from "./live.js";
+
+const TYPING_DELAY = 200;
+let timer = 0;
+
+/** @param {URLSearchParams} query */
+function show(query) {
+  const search = query.size ? `?${query}` : "";
+  if (search === location.search) return;
+  history.replaceState(null, "", location.pathname + search);
+  refresh();
+}
+
+/** @param {HTMLFormElement} form */
+function apply(form) {
+  const current = new URLSearchParams(location.search);
+  const query = new URLSearchParams();
+  for (const field of form.elements) {
+    if (!(field instanceof HTMLInputElement || field instanceof HTMLSelectElement)) continue;
+    const { name, value, dataset } = field;
+    if (name && name !== "collapsed" && value && value !== dataset.default) query.append(name, value);
+  }
+  // The URL is more recent than the form's hidden fields.
+  if (query.get("group") === current.get("group")) {
+    for (const token of current.getAll("collapsed")) query.append("collapsed", token);
+  }
+  show(query);
+}
+
+/** @param {Event} event */
+function onEdit({ type, target }) {
+  const form = target instanceof Element && target.closest("form[data-live]");
+  if (!(form instanceof HTMLFormElement)) return;
+  const isMenu = target instanceof HTMLSelectElement;
+  if (type !== (isMenu ? "change" : "input")) return;
+  clearTimeout(timer);
+  if (isMenu) apply(form);
+  else timer = setTimeout(() => apply(form), TYPING_DELAY);
+}
+
+document.addEventListener("input", onEdit);
+document.addEventListener("change", onEdit);
+
+// A page load would discard the focus and the selection.
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (!(form instanceof HTMLFormElement) || !form.matches("[data-live]")) return;
+  event.preventDefault();
+  clearTimeout(timer);
+  apply(form);
+});
+
+/** @param {Event} event */
+function onToggle({ target }) {
+  if (!(target instanceof HTMLDetailsElement) || !target.dataset.group) return;
+  const token = target.dataset.group;
+  const query = new URLSearchParams(location.search);
+  // Browsers also dispatch the event for each group that is open when it is inserted.
+  if (query.has("collapsed", token) !== target.open) return;
+  if (target.open) query.delete("collapsed", token);
+  else query.append("collapsed", token);
+  show(query);
+}
+
+// The event does not bubble.
+document.addEventListener("toggle", onToggle, true);

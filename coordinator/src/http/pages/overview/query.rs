@@ -1,0 +1,316 @@
+//! The overview's URL parameters: filters, grouping, order, uptime period and page.
+//!
+//! Parsing never fails. An unknown sort order, period or status is ignored. An unknown label, type
+//! or region is kept, so that it matches nothing and can be removed.
+
+use std::convert::Infallible;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::composed;
+use vigilmon_common::uptime::LATELY;
+
+use super::WORDS;
+use super::order::Sort;
+use crate::http::pages::list::{Asked, Filter, Listed, contains, with_query};
+use crate::http::pages::uptime;
+
+/// Further label filters are ignored.
+pub(super) const LABEL_FILTERS_MAX: usize = 8;
+/// Further collapsed groups are ignored.
+const COLLAPSED_MAX: usize = 60;
+/// Longer than any label with its value, in characters.
+const VALUE_MAX: usize = 270;
+
+static LISTED: Listed = Listed {
+    path: "/",
+    words: &WORDS,
+};
+
+/// A condition on one label.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum LabelFilter {
+    /// `KEY=VALUE`
+    Equals(String, String),
+    /// `KEY`
+    Present(String),
+    /// `!KEY`
+    Absent(String),
+}
+
+impl LabelFilter {
+    fn parse(text: &str) -> Self {
+        match (text.split_once('='), text.strip_prefix('!')) {
+            (Some((key, value)), _) => {
+                Self::Equals(key.trim().to_owned(), composed(value.trim()).into_owned())
+            }
+            (None, Some(key)) => Self::Absent(key.trim().to_owned()),
+            (None, None) => Self::Present(text.to_owned()),
+        }
+    }
+
+    pub(super) fn key(&self) -> &str {
+        match self {
+            Self::Equals(key, _) | Self::Present(key) | Self::Absent(key) => key,
+        }
+    }
+
+    /// The value of the `label` parameter.
+    pub(super) fn parameter(&self) -> String {
+        match self {
+            Self::Equals(key, value) => format!("{key}={value}"),
+            Self::Present(key) => key.clone(),
+            Self::Absent(key) => format!("!{key}"),
+        }
+    }
+
+    fn matches(&self, monitor: &Monitor) -> bool {
+        let found = label(monitor, self.key());
+        match self {
+            Self::Equals(_, value) => found == Some(value.as_str()),
+            Self::Present(_) => found.is_some(),
+            Self::Absent(_) => found.is_none(),
+        }
+    }
+}
+
+/// A label's value as filters and groups compare it: without surrounding whitespace.
+pub(super) fn label<'a>(monitor: &'a Monitor, key: &str) -> Option<&'a str> {
+    monitor.spec.labels.get(key).map(|value| value.trim())
+}
+
+/// A view of the overview.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct OverviewQuery {
+    pub(super) text: String,
+    /// An index into [`WORDS`].
+    pub(crate) status: Option<usize>,
+    pub(super) labels: Vec<LabelFilter>,
+    pub(super) kind: Option<String>,
+    pub(super) region: Option<String>,
+    /// The label key to group by.
+    pub(crate) group: Option<String>,
+    /// The tokens of the collapsed groups.
+    pub(super) collapsed: Vec<String>,
+    pub(super) sort: Sort,
+    /// An index into [`LATELY`].
+    pub(super) period: usize,
+    pub(super) page: usize,
+}
+
+impl Default for OverviewQuery {
+    fn default() -> Self {
+        Self {
+            text: String::new(),
+            status: None,
+            labels: Vec::new(),
+            kind: None,
+            region: None,
+            group: None,
+            collapsed: Vec::new(),
+            sort: Sort::default(),
+            period: uptime::LISTED,
+            page: 1,
+        }
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for OverviewQuery {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self::parse(parts.uri.query().unwrap_or_default()))
+    }
+}
+
+impl OverviewQuery {
+    /// Parses a query string without its `?`.
+    pub(crate) fn parse(query: &str) -> Self {
+        let mut view = Self::default();
+        let mut asked = Asked::default();
+        for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
+            let value: String = value.trim().chars().take(VALUE_MAX).collect();
+            match &*name {
+                _ if value.is_empty() => {}
+                "q" => asked.q = value,
+                "status" => asked.status = value,
+                "page" => asked.page = value,
+                "label" => add(
+                    &mut view.labels,
+                    LabelFilter::parse(&value),
+                    LABEL_FILTERS_MAX,
+                ),
+                "type" => view.kind = Some(value.to_ascii_lowercase()),
+                "region" => view.region = Some(value.to_ascii_lowercase()),
+                "group" => view.group = Some(value),
+                "collapsed" => add(&mut view.collapsed, value, COLLAPSED_MAX),
+                "sort" => view.sort = Sort::parse(&value).unwrap_or_default(),
+                "period" => {
+                    let mut periods = LATELY.iter();
+                    let found = periods.position(|(word, _)| word.eq_ignore_ascii_case(&value));
+                    view.period = found.unwrap_or(uptime::LISTED);
+                }
+                _ => {}
+            }
+        }
+        if view.group.is_none() {
+            view.collapsed.clear();
+        }
+        let filter = Filter::of(&LISTED, &asked);
+        Self {
+            text: filter.text,
+            status: filter.status,
+            page: filter.page,
+            ..view
+        }
+    }
+
+    /// The view as a generic list filter, which builds the status and paging links.
+    pub(super) fn list_filter(&self) -> Filter {
+        let labels = self.labels.iter().map(|label| ("label", label.parameter()));
+        let sort = (self.sort != Sort::default()).then(|| self.sort.parameter());
+        let period = (self.period != uptime::LISTED).then(|| LATELY[self.period].0.to_owned());
+        let single = [
+            ("type", self.kind.clone()),
+            ("region", self.region.clone()),
+            ("group", self.group.clone()),
+            ("sort", sort),
+            ("period", period),
+        ];
+        let single = single
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)));
+        let collapsed = self.collapsed.iter().map(|one| ("collapsed", one.clone()));
+        Filter {
+            listed: &LISTED,
+            text: self.text.clone(),
+            status: self.status,
+            page: self.page,
+            other: labels.chain(single).chain(collapsed).collect(),
+        }
+    }
+
+    /// The canonical query string without `?`. It is empty for the default view.
+    pub(crate) fn query_string(&self) -> String {
+        self.list_filter().query(self.status, self.page)
+    }
+
+    /// A path with this view as its query string.
+    pub(crate) fn link(&self, path: &str) -> String {
+        with_query(path, &self.query_string())
+    }
+
+    /// The link to the first page of a modified view.
+    pub(super) fn link_with(&self, change: impl FnOnce(&mut Self)) -> String {
+        let mut view = self.clone();
+        view.page = 1;
+        change(&mut view);
+        view.link(LISTED.path)
+    }
+
+    /// The link to this view without any filter.
+    pub(super) fn unfiltered_link(&self) -> String {
+        self.link_with(|view| {
+            view.text.clear();
+            view.labels.clear();
+            (view.status, view.kind, view.region) = (None, None, None);
+        })
+    }
+
+    /// Only the filters and the grouping of this view.
+    pub(crate) fn filters(&self) -> Self {
+        Self {
+            collapsed: Vec::new(),
+            sort: Sort::default(),
+            period: uptime::LISTED,
+            page: 1,
+            ..self.clone()
+        }
+    }
+
+    /// Whether any filter other than the status is set.
+    pub(crate) fn is_filtered(&self) -> bool {
+        !self.text.is_empty()
+            || !self.labels.is_empty()
+            || self.kind.is_some()
+            || self.region.is_some()
+    }
+
+    /// Whether a monitor passes all filters other than the status.
+    pub(crate) fn matches(&self, monitor: &Monitor) -> bool {
+        let spec = &monitor.spec;
+        let is_kind = |kind: &str| spec.kind.as_str() == kind;
+        let has_region = |id: &str| spec.regions.iter().any(|region| region.as_str() == id);
+        self.kind.as_deref().is_none_or(is_kind)
+            && self.region.as_deref().is_none_or(has_region)
+            && self.labels.iter().all(|label| label.matches(monitor))
+            && (self.text.is_empty() || self.matches_text(monitor))
+    }
+
+    /// Searches the name, the labels as `key=value`, and the redacted target.
+    fn matches_text(&self, monitor: &Monitor) -> bool {
+        let (spec, text) = (&monitor.spec, self.text.as_str());
+        let spans_key_and_value = text.contains('=');
+        let in_label = |(key, value): (&String, &String)| match spans_key_and_value {
+            true => contains(&[key.as_str(), value.as_str()].join("="), text),
+            false => contains(key, text) || contains(value, text),
+        };
+        contains(spec.name.as_str(), text)
+            || spec.labels.iter().any(in_label)
+            || contains(&spec.kind.target(), text)
+    }
+}
+
+/// Adds an item unless it is a duplicate or the list is full.
+fn add<T: PartialEq>(list: &mut Vec<T>, item: T, max: usize) {
+    if list.len() < max && !list.contains(&item) {
+        list.push(item);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_view_survives_its_query_string() {
+        let query = "q=a%26b&status=down&label=team%3Da%3Db&label=tier&label=%21env&type=tcp\
+                     &region=eu&group=team&sort=-uptime&period=7d&collapsed=core&page=3";
+        let view = OverviewQuery::parse(query);
+        assert_eq!(view.query_string(), query);
+        assert_eq!(
+            view.unfiltered_link(),
+            "/?group=team&sort=-uptime&period=7d&collapsed=core"
+        );
+    }
+
+    #[test]
+    fn invalid_and_default_values_are_dropped() {
+        for query in [
+            "",
+            "q=&label=&type=+&region=&group=&sort=state&period=30d&page=1",
+            "sort=sideways&period=1y&status=%FF&page=-1&collapsed=core&unknown=1&&=",
+            "page=99999999999999999999999&sort=-",
+        ] {
+            assert_eq!(OverviewQuery::parse(query).link("/"), "/", "{query}");
+        }
+    }
+
+    #[test]
+    fn case_whitespace_and_duplicates_are_normalized() {
+        let query = "type=TCP&sort=+Name&period=7D&status=Down&label=a+%3D+b&label=a%3Db";
+        assert_eq!(
+            OverviewQuery::parse(query).query_string(),
+            "status=down&label=a%3Db&type=tcp&sort=name&period=7d"
+        );
+    }
+
+    #[test]
+    fn repeated_parameters_are_limited() {
+        let pairs = (0..500).map(|n| format!("label=k{n}&collapsed={n}&group=g"));
+        let view = OverviewQuery::parse(&pairs.collect::<Vec<_>>().join("&"));
+        assert_eq!(view.labels.len(), LABEL_FILTERS_MAX);
+        assert_eq!(view.collapsed.len(), COLLAPSED_MAX);
+    }
+}

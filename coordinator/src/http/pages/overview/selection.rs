@@ -1,0 +1,217 @@
+//! Filters, sorts and groups all monitors from cached data, and picks the rows of one page.
+//!
+//! The cost is linear in the number of monitors: only the rows and groups of the page are sorted.
+
+use std::cmp::{Ordering, Reverse};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::decide::{Readings, StatusSummary};
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{LATELY, Percent};
+
+use super::order::{Sort, SortKey, alphabetical};
+use super::query::{OverviewQuery, label};
+use super::{Counts, HEALTHY, rank};
+use crate::api::Viewer;
+use crate::http::pages::list::{PAGE, Selected, Window};
+
+/// The groups of a page share its rows, so each of them can show at least two.
+const GROUPS_PER_PAGE: usize = 20;
+
+/// The rows of a page.
+pub(super) struct Selection {
+    pub(super) selected: Selected,
+    /// Empty unless the view is grouped.
+    pub(super) groups: Vec<SelectedGroup>,
+}
+
+pub(super) struct SelectedGroup {
+    /// `None` for the monitors without the label.
+    pub(super) value: Option<String>,
+    /// All of its matching monitors, including those that are not on the page.
+    pub(super) counts: Counts,
+    pub(super) ids: Vec<MonitorId>,
+}
+
+/// A monitor's sort value. Smaller values need more attention.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Value {
+    /// The rank, and the time of the last change unless the monitor is up or paused.
+    State(usize, Reverse<Option<Time>>),
+    Uptime(Percent),
+    ResponseTime(Reverse<Duration>),
+    Expiry(Time),
+}
+
+struct Entry {
+    monitor: Arc<Monitor>,
+    summary: StatusSummary,
+    value: Option<Value>,
+}
+
+impl Entry {
+    fn compare(&self, other: &Self, sort: Sort) -> Ordering {
+        sort.compare(
+            (self.value, self.monitor.spec.name.as_str()),
+            (other.value, other.monitor.spec.name.as_str()),
+        )
+    }
+}
+
+/// Selects the page of a view. The caller must not hold the directory lock.
+pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
+    let mut counts = Counts::default();
+    let mut exist = 0;
+    let mut entries = Vec::new();
+    {
+        let (directory, statuses) = (ctx.resources(), ctx.statuses().read());
+        for monitor in directory.monitors() {
+            let Some(&summary) = statuses.get(&monitor.id) else {
+                continue;
+            };
+            exist += 1;
+            if !query.matches(monitor) {
+                continue;
+            }
+            counts[rank(&summary)] += 1;
+            if query.status.is_none_or(|status| status == rank(&summary)) {
+                entries.push(Entry {
+                    monitor: Arc::clone(monitor),
+                    summary,
+                    value: None,
+                });
+            }
+        }
+    }
+    set_sort_values(ctx, query, &mut entries);
+    let (window, ids, groups) = match &query.group {
+        Some(key) => {
+            let (window, groups) = grouped(&entries, key, query);
+            let ids = groups.iter().flat_map(|group| group.ids.iter().copied());
+            (window, ids.collect::<Vec<_>>(), groups)
+        }
+        None => {
+            let window = Window::new(query.page, PAGE, entries.len());
+            let shown = window.sort(&mut entries, |a, b| a.compare(b, query.sort));
+            let ids = shown.iter().map(|entry| entry.monitor.id);
+            (window, ids.collect(), Vec::new())
+        }
+    };
+    let selected = Selected {
+        ids,
+        counts: counts.to_vec(),
+        exist,
+        window,
+    };
+    Selection { selected, groups }
+}
+
+fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry]) {
+    let from_readings = |entries: &mut [Entry], value: fn(&Readings) -> Option<Value>| {
+        let readings = ctx.readings().read();
+        for entry in entries {
+            entry.value = readings.get(&entry.monitor.id).and_then(value);
+        }
+    };
+    match query.sort.key {
+        SortKey::Name => {}
+        SortKey::State => {
+            for entry in entries {
+                let rank = rank(&entry.summary);
+                let since = (rank < HEALTHY).then_some(entry.summary.since);
+                entry.value = Some(Value::State(rank, Reverse(since)));
+            }
+        }
+        SortKey::Uptime => {
+            let monitors = entries.iter().map(|entry| &entry.monitor);
+            let monitors: Vec<_> = monitors.map(|one| (one.id, one.created_at)).collect();
+            let uptimes = ctx.recent_uptime(&monitors, LATELY[query.period].1);
+            for (entry, uptime) in entries.iter_mut().zip(uptimes) {
+                entry.value = uptime.uptime().map(Value::Uptime);
+            }
+        }
+        SortKey::ResponseTime => from_readings(entries, |readings| {
+            readings.response_time.map(Reverse).map(Value::ResponseTime)
+        }),
+        SortKey::Certificate => from_readings(entries, |readings| {
+            readings.certificate_expires_at.map(Value::Expiry)
+        }),
+    }
+}
+
+/// The index of the worst state that occurs.
+pub(super) fn worst(counts: &Counts) -> usize {
+    counts.iter().position(|count| *count > 0).unwrap_or(0)
+}
+
+/// Selects a page of groups: the worst first, then by value, and the monitors without the label last.
+fn grouped(entries: &[Entry], key: &str, query: &OverviewQuery) -> (Window, Vec<SelectedGroup>) {
+    let mut groups: Vec<(Option<&str>, Counts)> = Vec::new();
+    let mut index_of_value = HashMap::new();
+    let mut group_of_entry = Vec::with_capacity(entries.len());
+    for entry in entries {
+        let value = label(&entry.monitor, key);
+        let index = *index_of_value.entry(value).or_insert_with(|| {
+            groups.push((value, Counts::default()));
+            groups.len() - 1
+        });
+        groups[index].1[rank(&entry.summary)] += 1;
+        group_of_entry.push(index);
+    }
+
+    let window = Window::new(query.page, GROUPS_PER_PAGE, groups.len());
+    let mut order: Vec<usize> = (0..groups.len()).collect();
+    let shown = window.sort(&mut order, |&a, &b| match (&groups[a], &groups[b]) {
+        ((Some(a), counts_a), (Some(b), counts_b)) => {
+            (worst(counts_a).cmp(&worst(counts_b))).then_with(|| alphabetical(a, b))
+        }
+        ((a, _), (b, _)) => a.is_none().cmp(&b.is_none()),
+    });
+
+    let mut members: Vec<Vec<&Entry>> = vec![Vec::new(); shown.len()];
+    for (entry, group) in entries.iter().zip(group_of_entry) {
+        if let Some(place) = shown.iter().position(|index| *index == group) {
+            members[place].push(entry);
+        }
+    }
+    let sizes: Vec<usize> = members.iter().map(Vec::len).collect();
+    let mut selected = Vec::new();
+    for ((&index, mut members), rows) in shown.iter().zip(members).zip(share(PAGE, &sizes)) {
+        let first = Window::new(1, rows.max(1), members.len());
+        let first = first.sort(&mut members, |a, b| a.compare(b, query.sort));
+        let (value, counts) = groups[index];
+        selected.push(SelectedGroup {
+            value: value.map(str::to_owned),
+            counts,
+            ids: first.iter().map(|entry| entry.monitor.id).collect(),
+        });
+    }
+    (window, selected)
+}
+
+/// Distributes rows evenly among groups of these sizes. Small groups leave their rest to large ones.
+fn share(rows: usize, sizes: &[usize]) -> Vec<usize> {
+    let rounds = (0..rows).flat_map(|round| (0..sizes.len()).filter(move |&n| sizes[n] > round));
+    let mut shares = vec![0; sizes.len()];
+    for group in rounds.take(rows) {
+        shares[group] += 1;
+    }
+    shares
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_share_the_rows_of_a_page() {
+        assert_eq!(share(50, &[1, 40, 9]), [1, 40, 9]);
+        assert_eq!(share(50, &[5000, 3, 4997]), [24, 3, 23]);
+        assert_eq!(share(50, &[10_000]), [50]);
+        assert!(share(50, &[]).is_empty());
+    }
+}

@@ -1,0 +1,90 @@
+//! The overview in a browser: menus, groups, and what live updates preserve.
+
+use serde_json::json;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{SOON, fits, sign_in};
+
+#[track_caller]
+fn wait_for(browser: &Browser, condition: &str) {
+    wait::until_true(condition, SOON, || browser.eval(condition) == true);
+}
+
+fn choose(browser: &Browser, menu: &str, value: &str) {
+    browser.press(&format!("#{menu} option[value='{value}']"));
+}
+
+#[test]
+fn the_url_holds_the_view_and_live_updates_preserve_it() {
+    let up = Up::start(&Options::new().args(&["--regions", "a,b,c,d,e,f,g"]));
+    let (healthy, changing) = (Target::start(), Target::start());
+    let monitor = |name: String, team: &str, target: &Target, every: &str| {
+        let (http, labels) = (json!({ "url": target.url() }), json!({ "team": team }));
+        json!({ "name": name, "http": http, "every": every, "labels": labels })
+    };
+    let long = "x".repeat(97);
+    let teams = ["core", "web", long.as_str()];
+    let mut monitors: Vec<_> = (0..15)
+        .map(|n| monitor(format!("{n:02}-{long}"), teams[n % 3], &healthy, "10s"))
+        .collect();
+    for monitor in &mut monitors {
+        monitor["regions"] = json!(["a"]);
+    }
+    monitors.push(monitor("shop".to_owned(), "web", &changing, "2s"));
+    let file = up.folder().join("monitors.yaml");
+    std::fs::write(&file, json!({ "monitors": monitors }).to_string()).unwrap();
+    up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    wait_for(&browser, "document.title.includes('All monitors are up')");
+    browser.eval("window.checkbox = document.querySelector('[aria-label=\"Select shop\"]')");
+    browser.press("[aria-label='Select shop']");
+
+    choose(&browser, "label-0", "team=web");
+    wait_for(
+        &browser,
+        "document.querySelectorAll('.monitors > li').length === 6",
+    );
+    assert_eq!(browser.eval("location.search"), "?label=team%3Dweb");
+    choose(&browser, "label-0", "");
+    choose(&browser, "period", "7d");
+    choose(&browser, "group", "team");
+    wait_for(&browser, "document.querySelectorAll('.group').length === 3");
+    assert_eq!(browser.text(".uptime small"), "7 days");
+    // From the last menu, Tab leads to the first group, and Enter collapses it.
+    browser.eval("document.getElementById('period').focus()");
+    browser.type_keys("\u{e004}\u{e007}");
+    let view = "?group=team&period=7d&collapsed=core";
+    wait_for(&browser, &format!("location.search === '{view}'"));
+    wait_for(
+        &browser,
+        "document.querySelector('#status-up').search.includes('collapsed=core')",
+    );
+
+    // The row moves within its group, the group moves up, and then the row moves to a new group.
+    browser.eval("(checkbox.focus(), scrollTo(0, 120))");
+    changing.behave(Behaviour::status(503));
+    let state = "[checkbox.checked, document.activeElement === checkbox, scrollY, \
+                 document.querySelector('[data-group=core]').open]";
+    let first = "document.querySelector('.group:has(> summary.down) .select') === checkbox";
+    wait_for(&browser, first);
+    assert_eq!(browser.eval(state), json!([true, true, 120, false]));
+    assert_eq!(browser.text(".group summary b"), "web");
+    assert_eq!(browser.text(".group .pill"), "1 down");
+    up.cli()
+        .ok(&["monitor", "edit", "shop", "--label", "team=sales"]);
+    wait_for(
+        &browser,
+        "checkbox.closest('.group')?.dataset.group === 'sales'",
+    );
+    assert_eq!(browser.eval(state), json!([true, true, 120, false]));
+
+    browser.open(&up.url(&format!("/{view}&label=team&region=a")));
+    let open = "[...document.querySelectorAll('.group')].map(group => group.open)";
+    assert_eq!(browser.eval(open), json!([true, false, true, true]));
+    fits(&browser, view);
+    assert_eq!(browser.errors(), [""; 0]);
+}
