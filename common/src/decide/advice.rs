@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::rules;
+use super::{Status, View, rules};
+use crate::incident::Standing;
 use crate::monitor::MonitorSpec;
 use crate::quorum::{Policy, Quorum};
 
@@ -39,4 +40,17 @@ pub fn detection_bound(spec: &MonitorSpec, watching: usize) -> Duration {
     let first_check = spec.interval * gaps as u32 / assigned as u32 + spec.timeout;
     let bound = first_check + rules::round(spec.timeout, spec.failures.get().into()) + TELLING;
     Duration::from_secs(bound.as_secs() + u64::from(bound.subsec_nanos() > 0))
+}
+
+/// The [`detection_bound`] for the regions that currently vote. `None` while the monitor is paused.
+#[must_use]
+pub fn detection_time(spec: &MonitorSpec, view: &View) -> Option<Duration> {
+    let regions = view.regions.iter();
+    let passing = regions.filter(|region| region.standing == Standing::Passing);
+    let watching = match view.status {
+        Status::Up | Status::Degraded => passing.count(),
+        Status::Down | Status::Unknown => spec.regions.len(),
+        Status::Paused => return None,
+    };
+    Some(detection_bound(spec, watching))
 }

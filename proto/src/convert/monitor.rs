@@ -3,7 +3,7 @@
 //! `common` alone judges a draft. Here only what has no form in one is refused: a broken duration,
 //! an unknown enum, an update mask that names no field, a `…` that stands for nothing.
 
-use vigilmon_common::decide::{RegionView, Status, View, advice, detection_bound};
+use vigilmon_common::decide::{RegionView, Status, View, advice, detection_time};
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Standing;
 use vigilmon_common::monitor::draft::{MonitorDraft, default_timeout};
@@ -181,23 +181,12 @@ pub fn monitor_to_wire(
         update_time: Some(timestamp(monitor.updated_at)),
         state: view.map(|view| state_to_wire(monitor.id, &monitor.spec, view)),
         advice: advice(&monitor.spec).unwrap_or_default().to_owned(),
-        told_within: view.and_then(|view| told_within(&monitor.spec, view)),
+        told_within: view
+            .and_then(|view| detection_time(&monitor.spec, view))
+            .map(duration),
         unheard: None,
         uptime: Vec::new(),
     }
-}
-
-fn told_within(spec: &MonitorSpec, view: &View) -> Option<prost_types::Duration> {
-    let passing = view
-        .regions
-        .iter()
-        .filter(|one| one.standing == Standing::Passing);
-    let watching = match view.status {
-        Status::Up | Status::Degraded => passing.count(),
-        Status::Down | Status::Unknown => spec.regions.len(),
-        Status::Paused => return None,
-    };
-    Some(duration(detection_bound(spec, watching)))
 }
 
 fn spec_to_wire(

@@ -16,6 +16,7 @@ mod chat;
 mod client_certificates;
 mod cluster;
 mod commands;
+mod comparison;
 mod configuration;
 mod daemons;
 mod decisions;

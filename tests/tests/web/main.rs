@@ -10,6 +10,7 @@ mod dashboard;
 mod forms;
 mod heartbeats;
 mod history_bar;
+mod monitor_page;
 mod overview;
 mod sign_up;
 mod status_page;

@@ -39,6 +39,8 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/overview.css",
         "css/annotations.css",
         "css/history.css",
+        "css/comparison.css",
+        "css/monitor.css",
     ]),
     asset!(CSS, "reference.css"),
     asset!(JS, "charts.js"),

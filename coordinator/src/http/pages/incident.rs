@@ -7,6 +7,7 @@ use axum::Form;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
+use vigilmon_common::annotations::Annotations;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
 use vigilmon_common::incident::{
     Evidence, Incident, RegionEvidence, Subject, Transition, TransitionKind,
@@ -16,6 +17,7 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
 
+use self::comparison::ComparisonTable;
 use super::format::{When, lasting, vote};
 use super::incidents::{span, what};
 use super::{
@@ -23,6 +25,8 @@ use super::{
     unprocessable,
 };
 use crate::api::{self, ApiError, Editor, Resources, Viewer};
+
+mod comparison;
 
 /// Attempts that are looked through, of each channel.
 const ATTEMPTS_MAX: usize = 500;
@@ -97,6 +101,8 @@ struct IncidentPage {
     /// What holds its messages back, and until when.
     silences: Vec<(String, When)>,
     affected: Vec<String>,
+    annotations: Annotations,
+    comparison: Option<ComparisonTable>,
     steps: Vec<Step>,
     deliveries: Vec<Delivery>,
 }
@@ -161,6 +167,13 @@ fn shown(
         silences: silences(incident, routing, now),
         taken_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
+        annotations: match &incident.subject {
+            Subject::Monitor(facts) => facts.annotations.clone(),
+            Subject::System(_) => Annotations::default(),
+        },
+        comparison: incident
+            .comparison()
+            .map(|it| ComparisonTable::new(it, directory)),
         steps: steps(incident, directory),
         deliveries,
     }

@@ -1,5 +1,4 @@
-//! A monitor: how it stands and why, what each region sees and how long it took, and what failed
-//! last.
+//! The monitor page: status, history, response times, regions, recent failures and incidents.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -7,17 +6,20 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::extract::{Path, Query, State};
+use vigilmon_common::annotations::Annotations;
 use vigilmon_common::certificate;
-use vigilmon_common::decide::{RegionView, Status, View};
+use vigilmon_common::decide::{RegionView, Status, View, detection_time};
 use vigilmon_common::duration;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
+use vigilmon_common::plural::counted;
 use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::without_flags;
 
 use super::format::{When, measured, said, vote};
+use super::history_bar::{HistoryBar, HistoryBars};
 use super::incident::agent_name;
 use super::incidents::IncidentRow;
 use super::phases::{Bars, Timing};
@@ -30,6 +32,7 @@ use crate::api::{self, RegionResult, Resources, Viewer};
 pub(super) mod actions;
 pub(super) mod form;
 mod layout;
+mod warnings;
 
 /// Results of a region whose times are drawn.
 pub(super) const BARS: usize = 60;
@@ -65,6 +68,31 @@ struct Failure {
     excerpt: String,
 }
 
+struct CertificateExpiry {
+    /// Such as `83 days`.
+    remaining: String,
+    /// The date and, unless it is the target's own certificate, whose it is.
+    detail: String,
+}
+
+impl CertificateExpiry {
+    fn of(view: &View, now: Time) -> Option<Self> {
+        let end = view.certificate_expires_at?;
+        let date: String = end.to_rfc3339().chars().take(10).collect();
+        Some(Self {
+            remaining: match certificate::days_left(end, now) {
+                0 if end <= now => "expired".to_owned(),
+                0 => "within a day".to_owned(),
+                days => format!("in {}", counted(days, "day")),
+            },
+            detail: match view.certificate_name.as_str() {
+                "" => date,
+                name => format!("{date} ({name})"),
+            },
+        })
+    }
+}
+
 #[derive(Template)]
 #[template(path = "pages/monitor.html", blocks = ["main"])]
 struct MonitorPage {
@@ -87,7 +115,13 @@ struct MonitorPage {
     every: String,
     timeout: String,
     severity: &'static str,
-    certificate: Option<String>,
+    annotations: Annotations,
+    warnings: Vec<warnings::Warning>,
+    history: HistoryBar,
+    response_time: Option<String>,
+    certificate: Option<CertificateExpiry>,
+    /// The longest time from an outage to its alert.
+    detection: Option<String>,
     labels: Vec<String>,
     uptime: Vec<Figure>,
     regions: Vec<RegionRow>,
@@ -125,6 +159,10 @@ async fn shown(
     let incidents = ctx
         .incidents_behind(Some(monitor.id), None, false, INCIDENTS)
         .await?;
+    let history = HistoryBars::load(ctx, &[monitor.id])
+        .await?
+        .take(monitor.id);
+    let readings = ctx.readings().read().get(&monitor.id).copied();
     let uptimes = ctx.uptime_lately(&[monitor.id]);
     let silences = Silences::active(ctx, Some(monitor.into()));
     let directory = ctx.resources();
@@ -152,9 +190,12 @@ async fn shown(
         every: duration::format(spec.interval),
         timeout: duration::format(spec.timeout),
         severity: spec.severity.as_str(),
-        certificate: view
-            .certificate_expires_at
-            .map(|end| certificate::describe(end, &view.certificate_name, now)),
+        annotations: spec.annotations.clone(),
+        warnings: warnings::of(spec, &view, &directory),
+        history,
+        response_time: readings.and_then(|it| it.response_time).map(measured),
+        certificate: CertificateExpiry::of(&view, now),
+        detection: detection_time(spec, &view).map(duration::format),
         labels: labels.collect(),
         uptime: uptime::figures(uptimes.get(&monitor.id)),
         regions: regions(&view, &results, &directory, now),

@@ -1,11 +1,11 @@
-//! A monitor's response times over a day to three months: a small chart for each region, all on one
+//! A monitor's response times over minutes to three months: a small chart for each region, all on one
 //! scale, and the same values as a table.
 //!
 //! The charts are SVG of attributes only, and complete without scripts. Five regions in one drawing would be
 //! ten lines that only their colours tell apart; in drawings of their own they need none.
 //!
-//! An open page is rendered anew with every result that comes. What is drawn here reads the disk, so it is kept
-//! for a minute.
+//! An open page is rendered anew with every result that comes. What is drawn here reads the disk, so it is cached
+//! for a minute, or a few seconds for the period of recent checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -39,13 +39,25 @@ const LINES: u64 = 4;
 const INCIDENTS: usize = 500;
 /// How long a chart is shown before its monitor's results are read again.
 const KEPT: Duration = Duration::from_mins(1);
+const KEPT_RECENT: Duration = Duration::from_secs(5);
 /// Charts that are kept, of at most some 60 kB each.
 const CHARTS: usize = 64;
 
 /// A span that can be chosen, one of [`LATELY`]: its word in the page's address, and its length.
 type Period = (&'static str, Duration);
 
-/// Which span is wanted; whatever cannot be read is the first.
+/// The `span` parameter of the period that has about one point per check.
+const RECENT: &str = "recent";
+const RECENT_POINTS: u32 = 60;
+/// The shortest [`RECENT`] period, which otherwise starts when the monitor was created. The five
+/// labels of the axis are then different minutes.
+const RECENT_MIN: Duration = Duration::from_mins(4);
+/// Incidents that are looked at for [`RECENT`].
+const RECENT_INCIDENTS: usize = 20;
+/// Younger monitors show [`RECENT`] by default, because a chart of 24 hours would be mostly empty.
+const YOUNG: Duration = Duration::from_hours(6);
+
+/// The requested period. An unknown value selects the default.
 #[derive(Deserialize)]
 pub(super) struct Asked {
     #[serde(default)]
@@ -53,9 +65,25 @@ pub(super) struct Asked {
 }
 
 impl Asked {
-    fn period(&self) -> Period {
+    /// `None` selects [`RECENT`].
+    fn period(&self, monitor_age: Duration) -> Option<Period> {
         let named = LATELY.into_iter().find(|(word, _)| *word == self.span);
-        named.unwrap_or(LATELY[0])
+        let is_recent = self.span == RECENT || monitor_age < YOUNG;
+        named.or((!is_recent).then_some(LATELY[0]))
+    }
+}
+
+fn recent_span(interval: Duration, created_at: Time, now: Time) -> SteppedSpan {
+    let step = interval.clamp(Duration::from_secs(5), Duration::from_mins(5));
+    let length = now
+        .since(created_at)
+        .clamp(RECENT_MIN, step * RECENT_POINTS);
+    let from = (now - length).floor(step);
+    SteppedSpan {
+        from,
+        to: now,
+        step,
+        results_from: from,
     }
 }
 
@@ -79,11 +107,18 @@ type Key = (MonitorId, &'static str);
 #[derive(Clone, Default)]
 pub(super) struct Charts(Arc<Mutex<BTreeMap<Key, (Time, Rendered)>>>);
 
+fn lifetime(period: &str) -> Duration {
+    match period {
+        RECENT => KEPT_RECENT,
+        _ => KEPT,
+    }
+}
+
 impl Charts {
     fn get(&self, key: Key, now: Time) -> Option<Rendered> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         // A clock that was set back must not keep one for longer.
-        all.retain(|_, (made, _)| (*made..*made + KEPT).contains(&now));
+        all.retain(|(_, word), (made, _)| (*made..*made + lifetime(word)).contains(&now));
         all.get(&key).map(|(_, rendered)| rendered.clone())
     }
 
@@ -101,16 +136,21 @@ impl Charts {
         monitor: &Monitor,
         asked: &Asked,
     ) -> api::Result<Rendered> {
-        let (word, length) = asked.period();
-        let key = (monitor.id, word);
         let now = ctx.now();
+        let (word, span, incidents) = match asked.period(now.since(monitor.created_at)) {
+            Some((word, length)) => (word, SteppedSpan::last(length, now), INCIDENTS),
+            None => {
+                let span = recent_span(monitor.spec.interval, monitor.created_at, now);
+                (RECENT, span, RECENT_INCIDENTS)
+            }
+        };
+        let key = (monitor.id, word);
         if let Some(known) = self.get(key, now) {
             return Ok(known);
         }
-        let span = SteppedSpan::last(length, now);
         let points = ctx.response_times(monitor, span).await?;
         let incidents = ctx
-            .incidents_behind(Some(monitor.id), None, false, INCIDENTS)
+            .incidents_behind(Some(monitor.id), None, false, incidents)
             .await?;
         let with_results = points.keys().map(|(region, _)| region);
         let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
@@ -224,8 +264,9 @@ impl Part {
             let own: Vec<_> = own.map(|((_, at), summary)| (*at, summary)).collect();
             drawing.chart(name, &own, &down_in(region, incidents, span.to))
         };
-        let periods = LATELY.into_iter().zip(SPANS);
-        let periods = periods.map(|((word, _), name)| (word, name, word == chosen));
+        let words = LATELY.into_iter().map(|(word, _)| word);
+        let periods = [(RECENT, "Recent")].into_iter().chain(words.zip(SPANS));
+        let periods = periods.map(|(word, name)| (word, name, word == chosen));
         Self {
             periods: periods.collect(),
             scale: (0..=count).rev().map(|n| height(step, n)).collect(),
@@ -386,7 +427,10 @@ fn height(step: Duration, n: u64) -> String {
 /// When a point begins, as fine as it is long; in UTC, since no script makes titles local.
 fn when(at: Time, step: Duration) -> String {
     let iso = at.to_rfc3339();
-    let clock = iso.get(11..16).unwrap_or_default();
+    let has_seconds = !step.as_secs().is_multiple_of(60);
+    let clock = iso
+        .get(11..if has_seconds { 19 } else { 16 })
+        .unwrap_or_default();
     if step >= DAY {
         date(at)
     } else if step >= HOUR {

@@ -24,7 +24,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/settings/tokens/{id}", &["$token"]),
     (
         "/monitors/{reference}/{action}",
-        &["pause", "resume", "remove"],
+        &["pause", "resume", "silence", "remove"],
     ),
     (
         "/heartbeats/{reference}/{action}",

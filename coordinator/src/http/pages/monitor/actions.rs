@@ -1,12 +1,17 @@
-//! What editors do to a monitor on its page: pause, resume, removal.
+//! The actions on a monitor's page: pause, resume, silence and delete.
+
+use std::time::Duration;
 
 use axum::Form;
 use axum::extract::Path;
 use serde::Deserialize;
+use vigilmon_proto::convert;
 
 use super::path;
 use crate::api::{self, Editor};
 use crate::http::pages::{PageResult, see_other, unconfirmed, unknown};
+
+const SILENCE_DURATION: Duration = Duration::from_hours(1);
 
 /// What a form of the page sends.
 #[derive(Deserialize)]
@@ -21,23 +26,35 @@ impl Sure {
     }
 }
 
-/// Somebody does something to a monitor.
+/// Performs an action and redirects to the monitor's page.
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
     Form(given): Form<Sure>,
 ) -> PageResult {
-    let id = ctx.monitor(&reference)?.id;
-    let r#ref = id.to_string();
+    let monitor = ctx.monitor(&reference)?;
+    let r#ref = monitor.id.to_string();
     match action.as_str() {
-        "pause" => api::monitor::pause(&ctx, request!(PauseMonitorRequest { r#ref })).await?,
-        "resume" => api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?,
+        "pause" => {
+            api::monitor::pause(&ctx, request!(PauseMonitorRequest { r#ref })).await?;
+        }
+        "resume" => {
+            api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
+        }
+        "silence" => {
+            let monitors = vec![monitor.spec.name.to_string()];
+            let request = request!(CreateSilenceRequest {
+                r#match: Some(request!(SilenceMatch { monitors })),
+                duration: Some(convert::duration(SILENCE_DURATION))
+            });
+            api::silence::create(&ctx, request).await?;
+        }
         "remove" if !given.is_given() => return Ok(unconfirmed("monitor")),
         "remove" => {
             api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;
             return Ok(see_other("/"));
         }
         _ => return Ok(unknown("action")),
-    };
-    Ok(see_other(&path(id)))
+    }
+    Ok(see_other(&path(monitor.id)))
 }

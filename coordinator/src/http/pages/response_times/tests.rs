@@ -245,3 +245,22 @@ fn a_chart_is_kept_for_a_minute_and_no_longer() {
         "the clock was set back"
     );
 }
+
+#[test]
+fn a_young_monitor_shows_its_recent_checks_by_default() {
+    let period = |span: &str, age| {
+        let span = span.to_owned();
+        Asked { span }.period(age).map(|(word, _)| word)
+    };
+    assert_eq!(period("", HOUR), None);
+    assert_eq!(period("7d", HOUR), Some("7d"));
+    assert_eq!(period("nonsense", DAY), Some("24h"));
+    assert_eq!(period("recent", DAY), None);
+
+    let points = |age| {
+        let span = recent_span(Duration::from_secs(30), now() - age, now());
+        span.points().count()
+    };
+    let ages = [Duration::ZERO, Duration::from_mins(10), DAY];
+    assert_eq!(ages.map(points), [8, 20, 60]);
+}

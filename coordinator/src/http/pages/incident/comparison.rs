@@ -1,0 +1,34 @@
+//! The region comparison of an incident, with display names, for `pages/comparison.html`.
+
+use vigilmon_common::incident::comparison::Comparison;
+use vigilmon_common::name::Region;
+
+use crate::api::Resources;
+use crate::http::pages::format::When;
+
+pub(super) struct ComparisonTable {
+    pub(super) comparison: Comparison,
+    names: Vec<(Region, String)>,
+}
+
+impl ComparisonTable {
+    pub(super) fn new(comparison: Comparison, directory: &Resources) -> Self {
+        let compared = comparison.groups.iter().flat_map(|group| &group.regions);
+        let names = compared
+            .chain(&comparison.omitted)
+            .map(|region| (region.clone(), directory.display_name(region)))
+            .collect();
+        Self { comparison, names }
+    }
+
+    pub(super) const fn recorded(&self) -> When {
+        When::at(self.comparison.at)
+    }
+
+    /// The display names of these regions, separated by commas.
+    pub(super) fn names(&self, regions: &[Region]) -> String {
+        let listed = self.names.iter().filter(|(id, _)| regions.contains(id));
+        let names: Vec<&str> = listed.map(|(_, name)| name.as_str()).collect();
+        names.join(", ")
+    }
+}

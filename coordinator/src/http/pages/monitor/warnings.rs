@@ -1,0 +1,52 @@
+//! Conditions that make a monitor's alerts late, missing or unreliable.
+
+use vigilmon_common::decide::{Status, View, advice};
+use vigilmon_common::duration;
+use vigilmon_common::incident::Standing;
+use vigilmon_common::monitor::MonitorSpec;
+use vigilmon_common::plural::counted;
+
+use crate::api::Resources;
+
+pub(super) struct Warning {
+    pub(super) title: &'static str,
+    /// Code is enclosed in backticks.
+    pub(super) text: String,
+}
+
+pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<Warning> {
+    let flapping = view.flap_hold.map(|hold| {
+        format!(
+            "the status changed repeatedly within an hour, so an incident is resolved only after \
+             the monitor has been up for {}",
+            duration::format(hold)
+        )
+    });
+    let all = [
+        ("Flapping", flapping),
+        ("Quorum warning", advice(spec).map(str::to_owned)),
+        ("Quorum warning", missing_votes(view, directory)),
+    ];
+    all.into_iter()
+        .filter_map(|(title, text)| Some(Warning { title, text: text? }))
+        .collect()
+}
+
+/// Only while the other regions still decide. Otherwise, the status explains it.
+fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
+    let missing: Vec<String> = view
+        .regions
+        .iter()
+        .filter(|it| matches!(it.standing, Standing::Stale | Standing::Abstaining))
+        .map(|it| directory.display_name(&it.region))
+        .collect();
+    let is_decided = !matches!(view.status, Status::Unknown | Status::Paused);
+    (is_decided && !missing.is_empty()).then(|| {
+        format!(
+            "no vote from {}, which leaves {} for a quorum of {}",
+            missing.join(", "),
+            counted(view.regions.len() - missing.len(), "region"),
+            view.required
+        )
+    })
+}

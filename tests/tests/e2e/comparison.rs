@@ -1,0 +1,129 @@
+//! The comparison of what regions saw, on the incident page, in the CLI and in the REST API.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use vigilmon_tests::agent::Agent;
+use vigilmon_tests::authority::Authority;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::rest::Rest;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::tls_server::TlsServer;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
+use vigilmon_tests::wait;
+
+use crate::scene::SOON;
+
+/// Waits until the monitor's incident compares this many regions, and returns the incident.
+fn compared_incident(cli: &Cli, regions: usize) -> Value {
+    let mut incident = Value::Null;
+    wait::until_a_command_says("all regions are compared", SOON, || {
+        if let Some(id) = cli.json(&["monitor", "show", "site"])["incident"].as_str() {
+            incident = cli.json(&["incident", "why", id]);
+        }
+        let groups = incident["comparison"]["groups"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        groups
+            .filter_map(|group| group["regions"].as_array())
+            .flatten()
+            .count()
+            == regions
+    });
+    incident
+}
+
+/// The first value of each group, and whether it is marked as different.
+fn row<'a>(incident: &'a Value, fact: &str) -> Vec<(&'a str, bool)> {
+    let rows = incident["comparison"]["rows"].as_array().unwrap();
+    let row = rows.iter().find(|row| row["fact"] == fact).unwrap();
+    let cells = row["cells"].as_array().unwrap().iter();
+    cells
+        .map(|cell| {
+            (
+                cell["values"][0]["text"].as_str().unwrap(),
+                cell["differs"] == true,
+            )
+        })
+        .collect()
+}
+
+#[test]
+fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash() {
+    let mut up = Up::start(&Options::new());
+    let (cli, site) = (up.cli(), Target::start());
+    site.behave_in("us-east", Behaviour::status(503));
+    site.behave_in("eu-west", Behaviour::status(503));
+    cli.ok(&[
+        "monitor",
+        "add",
+        "site",
+        "--http",
+        &site.url(),
+        "--every",
+        "1s",
+    ]);
+    let incident = compared_incident(&cli, 3);
+    let id = incident["id"].as_str().unwrap();
+    assert_eq!(row(&incident, "status"), [("503", true), ("200", false)]);
+    let addresses = row(&incident, "address");
+    assert!(site.url().contains(addresses[1].0), "{incident}");
+    assert_eq!(addresses[0], addresses[1]);
+
+    site.behave(Behaviour::well());
+    wait::until_a_command_says("the incident is resolved", SOON, || {
+        cli.json(&["incident", "show", id])["status"] == "resolved"
+    });
+    up.process().kill();
+    up.start_again(&Options::new());
+
+    let conclusion = "received a different status from the same address";
+    let why = cli.ok(&["incident", "why", id]);
+    assert!(why.contains(conclusion), "{why}");
+    assert!(
+        why.contains("Status           * 503 (eu-west, us-east)"),
+        "{why}"
+    );
+    assert!(why.lines().all(|line| line.chars().count() <= 80), "{why}");
+    let page = Visitor::operator(&up).get(&format!("/incidents/{id}"));
+    page.shows(conclusion).shows("<mark>503</mark>");
+    let response = Rest::admin(&up).get(&format!("/incidents/{id}"));
+    let failing = &response.data(200)["comparison"]["groups"][0];
+    assert_eq!(failing["regions"], json!(["eu-west", "us-east"]));
+}
+
+#[test]
+fn a_regional_tls_failure_shows_the_certificate_that_each_region_received() {
+    let (authority, folder) = (Authority::new(), tempfile::tempdir().unwrap());
+    let server = TlsServer::start(&authority.issue(folder.path(), |_| {}));
+    let ca = folder.path().join("ca.pem");
+    fs::write(&ca, authority.pem()).unwrap();
+    let up = Up::start(&Options::new().env("SSL_CERT_FILE", ca.to_str().unwrap()));
+    let _without_the_ca = Agent::start(&up, "office");
+    let (cli, address) = (up.cli(), format!("127.0.0.1:{}", server.port()));
+    let regions = "eu-west,office,us-east";
+    let add = [
+        "monitor",
+        "add",
+        "site",
+        "--tls",
+        &address,
+        "--regions",
+        regions,
+    ];
+    cli.ok(&[&add[..], &["--every", "1s", "--regional-after", "2s"]].concat());
+
+    let incident = compared_incident(&cli, 3);
+    assert_eq!(incident["scope"], "regional");
+    let certificates = row(&incident, "certificate");
+    assert!(certificates[1].0.contains("SHA-256"), "{incident}");
+    assert_eq!(certificates[0], certificates[1]);
+    assert_eq!(
+        row(&incident, "failing_phase"),
+        [("TLS handshake", true), ("none", false)]
+    );
+    let page = Visitor::operator(&up).get("/monitors/site");
+    page.shows("Certificate expiry");
+}

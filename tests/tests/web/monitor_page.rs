@@ -1,0 +1,78 @@
+//! The monitor page and the region comparison with seven regions, in a real browser.
+
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{SOON, fits, sign_in};
+
+const REGIONS: &str = "af-south,ap-east,ap-south,eu-north,eu-west,us-east,us-west";
+
+#[test]
+fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
+    let up = Up::start(&Options::new().args(&["--regions", REGIONS]));
+    let (cli, site) = (up.cli(), Target::start());
+    let add = [
+        "monitor",
+        "add",
+        "shop",
+        "--http",
+        &site.url(),
+        "--regions",
+        REGIONS,
+    ];
+    let options = [
+        "--every",
+        "2s",
+        "--quorum",
+        "any",
+        "--description",
+        "Takes orders",
+    ];
+    cli.ok(&[&add[..], &options].concat());
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.show_as(1280, false);
+    browser.open(&up.url("/monitors/shop"));
+    wait::until_true("every region has a chart and a vote", SOON, || {
+        browser.eval("document.querySelectorAll('.trend path.median[d^=M]').length") == 7
+            && browser.text(".figures").contains("median of regions")
+            && !browser.text(".warnings").contains("no vote")
+    });
+    let bottom = browser.eval("document.querySelector('.charts').getBoundingClientRect().bottom");
+    assert!(bottom.as_f64().unwrap() <= 800.0, "{bottom}");
+    assert!(browser.text(".figures").contains("Detection time"));
+    assert!(browser.text(".warnings").contains("set failures to 3"));
+    assert_eq!(browser.text(".description"), "Takes orders");
+    browser.eval("document.querySelector('.trend svg').focus()");
+    assert!(
+        browser
+            .eval("document.querySelector('.trend .cursor').getAttribute('d')")
+            .is_string()
+    );
+
+    browser.press("form[action$='/silence'] button");
+    wait::until_true("the silence is shown", SOON, || {
+        browser.text(".silences").contains("shop")
+    });
+    browser.press("#delete summary");
+    fits(&browser, "the monitor page");
+    browser.press("#delete summary");
+
+    site.behave_in("us-east", Behaviour::status(503));
+    site.behave_in("ap-east", Behaviour::status(403));
+    wait::until_true("an incident opens", SOON, || {
+        browser.text(".lead").contains("View incident")
+    });
+    browser.press(".lead a");
+    wait::until_true("both failures are compared with the rest", SOON, || {
+        let marks = "[...document.querySelectorAll('mark')].map(it => it.textContent).join()";
+        let marks = browser.eval(marks);
+        marks.as_str().is_some_and(|it| it.starts_with("403,503"))
+            && browser.text(".comparison thead").contains("healthy")
+    });
+    assert_eq!(browser.text(".description"), "Takes orders");
+    fits(&browser, "the incident page");
+    assert_eq!(browser.errors(), [""; 0]);
+}
