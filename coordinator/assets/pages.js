@@ -4,6 +4,8 @@ import "./charts.js";
 import "./filters.js";
 import "./forms.js";
 import "./history.js";
+import "./selection.js";
+import "./wall.js";
 import { leave, PART } from "./live.js";
 import { localize, nameZone } from "./times.js";
 import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";

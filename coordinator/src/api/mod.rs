@@ -66,7 +66,7 @@ pub use surroundings::{Coordinators, Enrollment, Surroundings};
 pub(crate) use crate::engine::{
     AgentView, CheckRow, IncidentPlace, Object, PublicPage, Standing, UptimeLately, Waiting,
 };
-pub(crate) use crate::store::{DeliveryPlace, DeliveryRecord, RegionResult};
+pub(crate) use crate::store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionResult};
 
 /// The dependencies of the API layer.
 #[derive(Clone)]

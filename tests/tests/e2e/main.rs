@@ -9,6 +9,7 @@ mod annotations;
 mod application;
 mod as_code;
 mod backups;
+mod bulk_actions;
 mod bursts;
 mod certificate_chains;
 mod channel_settings;

@@ -6,6 +6,7 @@ mod ack;
 mod agents;
 mod api_reference;
 mod below_a_path;
+mod bulk_and_wall;
 mod dashboard;
 mod forms;
 mod heartbeats;

@@ -9,7 +9,9 @@ use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, StatusPageId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::references::{Edit, Updates};
 use vigilmon_common::session::assignment::Reject;
+use vigilmon_common::time::Time;
 
 use crate::engine::{AgentView, Directory, PublicPage};
 use crate::store::RegionRecord;
@@ -33,6 +35,7 @@ impl Resources<'_> {
         pub(crate) fn watched_name(id: MonitorId) -> Option<Name>;
         pub(crate) fn missing_monitors(matcher: &[Name]) -> Vec<String>;
         pub(crate) fn can_match(matcher: &[Name]) -> bool;
+        pub(crate) fn follow(edit: &Edit, now: Time) -> Updates;
         pub(crate) fn channels() -> &BTreeMap<ChannelId, Channel>;
         pub(crate) fn channel_names() -> BTreeMap<Name, ChannelId>;
         pub(crate) fn users_of_channel(id: ChannelId) -> Vec<String>;

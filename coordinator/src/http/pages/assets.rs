@@ -37,6 +37,9 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/base.css",
         "css/agents.css",
         "css/overview.css",
+        "css/bulk.css",
+        "css/first_steps.css",
+        "css/wall.css",
         "css/annotations.css",
         "css/history.css",
         "css/comparison.css",
@@ -51,9 +54,11 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!(JS, "history.js"),
     asset!(JS, "morph.js"),
     asset!(JS, "pages.js"),
+    asset!(JS, "selection.js"),
     asset!(JS, "tab.js"),
     asset!(JS, "times.js"),
     asset!(JS, "unsaved.js"),
+    asset!(JS, "wall.js"),
     asset!("image/svg+xml", "icon.svg"),
 ]);
 

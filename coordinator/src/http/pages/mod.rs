@@ -47,12 +47,14 @@ mod account;
 mod ack;
 mod agents;
 mod assets;
+mod bulk;
 mod channels;
 mod check;
 mod code_spans;
 mod cookie;
 mod favicon;
 mod fields;
+mod first_steps;
 mod form_page;
 mod format;
 mod guard;
@@ -80,6 +82,7 @@ mod status_pages;
 mod switcher;
 mod system_incidents;
 mod uptime;
+mod wall;
 
 /// A page asks for its main part alone by this header.
 const PART_HEADER: &str = "x-vigilmon-part";

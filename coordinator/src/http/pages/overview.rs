@@ -1,13 +1,15 @@
 //! The overview: the list of monitors with its filters, and a summary of the heartbeats.
 
 use askama::Template;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use vigilmon_common::decide::{Status, StatusSummary};
 
 use self::controls::Controls;
-pub(super) use self::query::OverviewQuery;
+pub(super) use self::query::{OverviewQuery, label};
 use self::rows::Section;
+use super::bulk::Notice;
+use super::first_steps::FirstSteps;
 use super::heartbeats::{self, Summary};
 use super::list::{Around, so_many};
 use super::silences::Silences;
@@ -57,6 +59,9 @@ struct OverviewPage {
     /// The uptime period in words.
     period: &'static str,
     sections: Vec<Section>,
+    first_steps: Option<FirstSteps>,
+    /// The result of a bulk action.
+    notice: Option<Notice>,
 }
 
 /// The overview.
@@ -65,10 +70,12 @@ pub(super) async fn page(
     ctx: Viewer,
     wanted: Wanted,
     query: OverviewQuery,
+    RawQuery(raw_query): RawQuery,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "overview", "Overview");
     let selection = selection::select(&ctx, &query);
     let sections = rows::sections(&ctx, &query, &selection).await?;
+    let first_steps = FirstSteps::of(&ctx).await;
     let controls = Controls::new(&ctx.resources(), &query);
     let around = Around {
         unit: query.group.is_some().then_some("groups"),
@@ -94,6 +101,8 @@ pub(super) async fn page(
         wall_link: query.filters().link("/wall"),
         query,
         sections,
+        first_steps,
+        notice: raw_query.as_deref().and_then(Notice::from_query),
         frame,
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))

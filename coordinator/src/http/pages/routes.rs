@@ -9,8 +9,8 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::form_page::FORM_MAX;
 use super::{
-    Pages, agents, channels, check, heartbeat, heartbeats, incident, incidents, live, monitor,
-    overview, routing, settings, status_pages, switcher,
+    Pages, agents, bulk, channels, check, heartbeat, heartbeats, incident, incidents, live,
+    monitor, overview, routing, settings, status_pages, switcher, wall,
 };
 
 /// A row of [`PROJECT_PAGES`].
@@ -39,8 +39,10 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/" overview::page;
     Get       "/live" live::stream;
     Get       "/live/counts" live::counts;
+    Get       "/wall" wall::page;
 
     Get       "/monitors" overview::redirect;
+    Post      "/monitors" bulk::submit;
     Get       "/new/monitor/{sort}" monitor::form::new;
     LargePost "/new/monitor/{sort}" monitor::form::add;
     Get       "/monitors/{reference}" monitor::page;

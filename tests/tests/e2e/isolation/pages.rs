@@ -128,6 +128,18 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
     request(false, "/account".to_owned(), &[200, 303, 403]);
     request(false, "/projects".to_owned(), &[303]);
     request(false, "/status/own-page".to_owned(), &[200]);
+    let monitor = fixture.expand("$monitor");
+    for action in ["pause", "resume", "silence", "label", "delete"] {
+        let form = [
+            ("do", action),
+            ("monitor", &monitor),
+            ("sure", "yes"),
+            ("for", "1h"),
+            ("labels", "a=b"),
+        ];
+        let page = visitor.post(&format!("{own}/monitors"), &form).expect(422);
+        failures.extend(fixture.leak(&monitor, &page.shows("does not exist").body));
+    }
     failures
 }
 

@@ -3,10 +3,12 @@
 //! Parsing never fails. An unknown sort order, period or status is ignored. An unknown label, type
 //! or region is kept, so that it matches nothing and can be removed.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::composed;
 use vigilmon_common::uptime::LATELY;
@@ -65,8 +67,8 @@ impl LabelFilter {
         }
     }
 
-    fn matches(&self, monitor: &Monitor) -> bool {
-        let found = label(monitor, self.key());
+    fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+        let found = label(labels, self.key());
         match self {
             Self::Equals(_, value) => found == Some(value.as_str()),
             Self::Present(_) => found.is_some(),
@@ -76,8 +78,8 @@ impl LabelFilter {
 }
 
 /// A label's value as filters and groups compare it: without surrounding whitespace.
-pub(super) fn label<'a>(monitor: &'a Monitor, key: &str) -> Option<&'a str> {
-    monitor.spec.labels.get(key).map(|value| value.trim())
+pub(crate) fn label<'a>(labels: &'a BTreeMap<String, String>, key: &str) -> Option<&'a str> {
+    labels.get(key).map(|value| value.trim())
 }
 
 /// A view of the overview.
@@ -244,21 +246,29 @@ impl OverviewQuery {
         let has_region = |id: &str| spec.regions.iter().any(|region| region.as_str() == id);
         self.kind.as_deref().is_none_or(is_kind)
             && self.region.as_deref().is_none_or(has_region)
-            && self.labels.iter().all(|label| label.matches(monitor))
-            && (self.text.is_empty() || self.matches_text(monitor))
+            && self.labels.iter().all(|label| label.matches(&spec.labels))
+            && (self.matches_text(spec.name.as_str(), &spec.labels)
+                || contains(&spec.kind.target(), &self.text))
     }
 
-    /// Searches the name, the labels as `key=value`, and the redacted target.
-    fn matches_text(&self, monitor: &Monitor) -> bool {
-        let (spec, text) = (&monitor.spec, self.text.as_str());
+    /// Like [`Self::matches`]. A heartbeat has no type, region or target.
+    pub(crate) fn matches_heartbeat(&self, heartbeat: &Heartbeat) -> bool {
+        let spec = &heartbeat.spec;
+        self.kind.is_none()
+            && self.region.is_none()
+            && self.labels.iter().all(|label| label.matches(&spec.labels))
+            && self.matches_text(spec.name.as_str(), &spec.labels)
+    }
+
+    /// Searches the name, and the labels as `key=value`.
+    fn matches_text(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
+        let text = self.text.as_str();
         let spans_key_and_value = text.contains('=');
         let in_label = |(key, value): (&String, &String)| match spans_key_and_value {
             true => contains(&[key.as_str(), value.as_str()].join("="), text),
             false => contains(key, text) || contains(value, text),
         };
-        contains(spec.name.as_str(), text)
-            || spec.labels.iter().any(in_label)
-            || contains(&spec.kind.target(), text)
+        text.is_empty() || contains(name, text) || labels.iter().any(in_label)
     }
 }
 

@@ -154,7 +154,7 @@ fn grouped(entries: &[Entry], key: &str, query: &OverviewQuery) -> (Window, Vec<
     let mut index_of_value = HashMap::new();
     let mut group_of_entry = Vec::with_capacity(entries.len());
     for entry in entries {
-        let value = label(&entry.monitor, key);
+        let value = label(&entry.monitor.spec.labels, key);
         let index = *index_of_value.entry(value).or_insert_with(|| {
             groups.push((value, Counts::default()));
             groups.len() - 1

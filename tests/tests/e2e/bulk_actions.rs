@@ -1,0 +1,275 @@
+//! Bulk actions, the first steps and the wall display, without JavaScript.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::receiver::Receiver;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Page, Visitor};
+use vigilmon_tests::{background, wait};
+
+const SOON: Duration = Duration::from_secs(30);
+
+/// Adds a monitor and returns its ID.
+fn add(cli: &Cli, name: &str, target: &Target, flags: &[&str]) -> String {
+    let url = target.url();
+    cli.ok(&[&["monitor", "add", name, "--http", &url], flags].concat());
+    field(cli, name, "id").as_str().unwrap().to_owned()
+}
+
+fn field(cli: &Cli, name: &str, field: &str) -> Value {
+    let rows = cli.rows(&["monitor", "list"]);
+    let row = rows.iter().find(|row| row["name"] == name);
+    row.map_or(Value::Null, |row| row[field].clone())
+}
+
+fn submit(visitor: &Visitor, action: &str, ids: &[&str], fields: &[(&str, &str)]) -> Page {
+    let mut form = vec![("do", action)];
+    form.extend(ids.iter().map(|id| ("monitor", *id)));
+    form.extend(fields);
+    visitor.post("/monitors", &form)
+}
+
+fn audited(cli: &Cli, action: &str) -> usize {
+    cli.rows(&["audit"])
+        .iter()
+        .filter(|entry| entry["action"] == action)
+        .count()
+}
+
+#[test]
+fn selected_monitors_are_paused_resumed_silenced_and_deleted() {
+    let (up, target) = (Up::start(&Options::new()), Target::start());
+    let (cli, editor) = (up.cli(), Visitor::operator(&up));
+    let [api, web, _] = ["api", "web", "other"].map(|name| add(&cli, name, &target, &[]));
+    let both = [api.as_str(), web.as_str()];
+
+    let paused = submit(
+        &editor,
+        "pause",
+        &[&api, &web, &api],
+        &[("view", "q=a&sort=name")],
+    );
+    assert_eq!(
+        paused.location(),
+        Some("/?q=a&sort=name&done=pause&changed=2")
+    );
+    editor.follow(paused).shows("Paused 2 monitors.");
+    assert_eq!(field(&cli, "web", "status"), "paused");
+    assert_ne!(field(&cli, "other", "status"), "paused");
+    let resumed = submit(&editor, "resume", &both, &[("view", "//example.org/\r\n")]);
+    assert_eq!(resumed.location(), Some("/?done=resume&changed=2"));
+    assert_eq!(
+        [
+            audited(&cli, "monitor.pause"),
+            audited(&cli, "monitor.resume")
+        ],
+        [2, 2]
+    );
+
+    submit(&editor, "silence", &both, &[])
+        .expect(200)
+        .shows("Silence 2 monitors");
+    let silence = |span, reason| {
+        submit(
+            &editor,
+            "silence",
+            &both,
+            &[("sure", "yes"), ("for", span), ("reason", reason)],
+        )
+    };
+    let long = "x".repeat(201);
+    silence("soon", &long)
+        .expect(422)
+        .shows("not a valid duration")
+        .shows("is too long")
+        .shows(&long);
+    silence("0", "")
+        .expect(422)
+        .shows("must not be empty or zero");
+    silence("31d", "").expect(422).shows("more than 30 days");
+    silence(" 2h ", "deploy").expect(303);
+    let silences = cli.rows(&["silence", "list"]);
+    assert_eq!(silences.len(), 1);
+    assert_eq!(silences[0]["monitors"], json!(["api", "web"]));
+    assert_eq!(silences[0]["reason"], "deploy");
+
+    let confirmation = submit(&editor, "delete", &both, &[]).expect(200);
+    confirmation
+        .shows(">api</li>")
+        .shows("cannot be undone")
+        .shows("matches nothing without");
+    assert_eq!(audited(&cli, "monitor.remove"), 0);
+    cli.ok(&["monitor", "remove", "web"]);
+    let partial = submit(&editor, "delete", &both, &[("sure", "yes")]).expect(422);
+    partial
+        .shows("Deleted 1 monitor.")
+        .shows(&format!("`{web}` does not exist"));
+    assert_eq!(cli.rows(&["monitor", "list"]).len(), 1);
+
+    // Without monitors, a silence would match everything.
+    let fields = [("sure", "yes"), ("for", "1h")];
+    submit(&editor, "silence", &both, &fields).expect(422);
+    submit(&editor, "silence", &[], &fields)
+        .expect(422)
+        .shows("No monitors are selected");
+    assert_eq!(audited(&cli, "silence.create"), 1);
+    submit(&editor, "pause", &["other"; 201], &[])
+        .expect(422)
+        .shows("at most 200");
+    submit(&editor, "explode", &["other"], &[]).expect(404);
+
+    let viewer = Visitor::with_token(&up, cli.ok(&["token", "add", "--role", "viewer"]).trim());
+    assert!(!viewer.get("/").expect(200).body.contains("id=\"bulk\""));
+    submit(&viewer, "pause", &["other"], &[]).expect(403);
+    cli.ok(&["project", "add", "acme"]);
+    let foreign = field(&cli, "other", "id");
+    let form = [("do", "pause"), ("monitor", foreign.as_str().unwrap())];
+    editor
+        .post("/projects/acme/monitors", &form)
+        .expect(422)
+        .shows("does not exist");
+    assert_ne!(field(&cli, "other", "status"), "paused");
+}
+
+#[test]
+fn labels_change_per_monitor_and_everything_else_is_kept() {
+    let (up, target) = (Up::start(&Options::new()), Target::start());
+    let (cli, editor) = (up.cli(), Visitor::operator(&up));
+    let flags = [
+        "--label",
+        "env=dev",
+        "--label",
+        "old=1",
+        "--label",
+        "team=a",
+        "--header",
+        "authorization: Bearer s3cret",
+    ];
+    let api = add(&cli, "api", &target, &flags);
+    let many: Vec<String> = (0..32).map(|n| format!("--label=k{n}=v")).collect();
+    let many: Vec<&str> = many.iter().map(String::as_str).collect();
+    let full = add(&cli, "full", &target, &many);
+    let both = [api.as_str(), full.as_str()];
+    let label = |labels| {
+        submit(
+            &editor,
+            "label",
+            &both,
+            &[("sure", "yes"), ("labels", labels), ("remove", "old")],
+        )
+    };
+
+    let invalid = label("plain\r\nbad key=1")
+        .expect(422)
+        .shows("has no `=`")
+        .shows("bad key=1</textarea>");
+    assert_eq!(invalid.body.matches("not a valid label key").count(), 1);
+    invalid.shows("value=\"old\" checked");
+    submit(&editor, "label", &both, &[("sure", "yes")])
+        .expect(422)
+        .shows("nothing to change");
+    assert_eq!(audited(&cli, "monitor.update"), 0);
+
+    let partial = label(" env = prod \r\n\r\n")
+        .expect(422)
+        .shows("Updated the labels of 1 monitor.");
+    let partial = partial
+        .shows("<strong>full</strong>: labels: too many labels")
+        .shows(" env = prod ");
+    assert!(partial.body.contains(&full) && !partial.body.contains(&api));
+    assert_eq!(
+        field(&cli, "api", "labels"),
+        json!({ "env": "prod", "team": "a" })
+    );
+
+    let last = [("sure", "yes"), ("remove", "env"), ("remove", "team")];
+    submit(&editor, "label", &[&api], &last).expect(303);
+    assert_eq!(field(&cli, "api", "labels"), json!({}));
+    assert!(
+        cli.ok(&["export", "--show-secrets"])
+            .contains("Bearer s3cret")
+    );
+}
+
+#[test]
+fn the_first_steps_are_ticked_off_and_then_disappear() {
+    let (up, target, receiver) = (
+        Up::start(&Options::new()),
+        Target::start(),
+        Receiver::start(),
+    );
+    let (cli, editor) = (up.cli(), Visitor::operator(&up));
+    let empty = editor
+        .get("/")
+        .shows("Add a monitor")
+        .shows("Add a channel")
+        .shows("Send a test");
+    assert!(!empty.body.contains("(done)"));
+    add(&cli, "api", &target, &[]);
+    editor.get("/").shows("1 of 3 done");
+    let viewer = Visitor::with_token(&up, cli.ok(&["token", "add", "--role", "viewer"]).trim());
+    assert!(!viewer.get("/").body.contains("first-steps"));
+    cli.ok(&["channel", "add", "ops", "--webhook", &receiver.url("ops")]);
+    editor.get("/").shows("2 of 3 done").shows("Test ops");
+    editor.post("/alerts/channels/ops/test", &[]).expect(303);
+    wait::until_true("the checklist is gone", SOON, || {
+        !editor.get("/").expect(200).body.contains("first-steps")
+    });
+}
+
+#[test]
+fn the_title_favicon_and_wall_show_what_is_down() {
+    let (up, healthy, broken) = (Up::start(&Options::new()), Target::start(), Target::start());
+    let (cli, visitor) = (up.cli(), Visitor::operator(&up));
+    visitor
+        .get("/wall")
+        .shows("<title>No monitors configured")
+        .shows("/assets/icon.svg");
+    broken.behave(Behaviour::status(503));
+    add(&cli, "shop", &healthy, &["--label", "team=web"]);
+    add(&cli, "billing", &broken, &["--label", "team=pay"]);
+    let ping = cli.ok(&[
+        "heartbeat",
+        "add",
+        "backup",
+        "--every",
+        "25h",
+        "--label",
+        "team=ops",
+    ]);
+    background::get(&format!("{}/fail", ping.trim())).unwrap();
+    wait::until_true("every state is known", SOON, || {
+        let wall = visitor.get("/wall").body;
+        wall.contains("1 monitor and 1 heartbeat are down") && wall.contains("<b>1</b> up")
+    });
+
+    visitor
+        .get("/agents")
+        .shows("<title>(1) ")
+        .shows("/assets/down.svg?count=1");
+    visitor.get("/assets/down.svg?count=1").shows(">1</text>");
+    assert_eq!(
+        visitor.get("/live/counts").header("x-vigilmon-down"),
+        Some("1")
+    );
+    let wall = visitor.get("/wall").shows("503").shows("backup");
+    assert!(wall.body.find("billing").unwrap() < wall.body.find("shop").unwrap());
+    assert!(!wall.body.contains("<nav"));
+    let filtered = visitor
+        .get("/wall?label=team%3Dweb")
+        .shows("The matching monitor is up");
+    assert!(!filtered.body.contains("billing") && !filtered.body.contains("backup"));
+    visitor
+        .get("/wall?label=team%3Dops")
+        .shows("The matching heartbeat is down");
+    visitor
+        .get("/wall?group=team")
+        .shows("<h2>pay</h2>")
+        .shows("<h2>web</h2>");
+    visitor
+        .get("/wall?status=%FF&page=-1&group=&label==")
+        .expect(200);
+}
