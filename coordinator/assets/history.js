@@ -3,7 +3,7 @@
 // title of the form "TIME UTC: STATE, REASON".
 
 /** The state of a segment by its class. Without one, it is up. */
-const STATES = Object.entries({ d: "Down", f: "Failing, no confirmed outage", g: "Degraded", p: "Paused", n: "No data" });
+const STATES = Object.entries({ d: "Down", f: "Failing", g: "Degraded", p: "Paused", n: "No data" });
 const SLIDER_ATTRIBUTES = ["aria-valuemin", "aria-valuemax", "aria-valuenow", "aria-valuetext"];
 const MARGIN = 8;
 
@@ -12,7 +12,12 @@ const MARGIN = 8;
  * @type {{ id: string, time: number } | null}
  */
 let selected = null;
-/** Reverts the changes that `render` made to the bar. */
+/**
+ * The bar that has the slider role. Screen readers announce a bar again if its role changes.
+ * @type {HTMLElement | null}
+ */
+let slider = null;
+/** Reverts the changes that `show` made to the selected segment. */
 let revert = () => {};
 /** The ID of the focused bar. */
 let focusedId = "";
@@ -100,7 +105,7 @@ function describe(bar, index) {
 function place(segment) {
   const box = segment.getBoundingClientRect();
   const centered = box.left + (box.width - tip.offsetWidth) / 2;
-  const left = Math.min(centered, document.documentElement.clientWidth - tip.offsetWidth - MARGIN);
+  const left = Math.min(centered, document.documentElement.offsetWidth - tip.offsetWidth - MARGIN);
   const above = box.top - tip.offsetHeight - MARGIN;
   tip.style.left = `${Math.max(MARGIN, left)}px`;
   tip.style.top = `${above < MARGIN ? box.bottom + MARGIN : above}px`;
@@ -126,13 +131,12 @@ function show(bar, index) {
   segment.classList.add("active");
   // Screen readers pass the arrow keys to a slider and announce its text.
   const values = [1, segments.length, index + 1, lines.filter(Boolean).join(", ")];
-  bar.setAttribute("role", "slider");
+  if (bar.role !== "slider") bar.role = "slider";
+  slider = bar;
   SLIDER_ATTRIBUTES.forEach((name, at) => bar.setAttribute(name, String(values[at])));
 
   revert = () => {
     segment.classList.remove("active");
-    bar.setAttribute("role", "img");
-    for (const name of SLIDER_ATTRIBUTES) bar.removeAttribute(name);
     // A live update may have replaced the title already.
     if (segment.getAttribute("title") !== "") return;
     if (title === null) segment.removeAttribute("title");
@@ -144,12 +148,17 @@ function render() {
   revert();
   revert = () => {};
   const bar = selected && document.getElementById(selected.id);
+  if (slider && slider !== bar) {
+    slider.role = "img";
+    for (const name of SLIDER_ATTRIBUTES) slider.removeAttribute(name);
+    slider = null;
+  }
   region.hidden = !bar?.offsetParent;
   if (bar && !region.hidden) show(bar, selectedIndex(bar));
   updates.takeRecords();
 }
 
-// A live update resets the bar's attributes. If it moves the row, the bar also loses the focus.
+// A live update resets the selected segment. If it moves the row, the bar also loses the focus.
 const updates = new MutationObserver(() => {
   if (focusedId && document.activeElement === document.body) {
     document.getElementById(focusedId)?.focus({ preventScroll: true });

@@ -23,6 +23,7 @@ const byId = (elements) => new Map([...elements].filter(key).map((element) => [e
  */
 function isLocal(element, name) {
   if (name === "open") return element.nodeName === "DETAILS";
+  if (name === "role" || name.startsWith("aria-value")) return element.matches(".history-bar");
   return (name === "title" || name === "data-shown") && element.nodeName === "TIME";
 }
 
