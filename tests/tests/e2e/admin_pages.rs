@@ -52,7 +52,8 @@ fn sign_in_as(up: &Up, project: &str, role: &str) -> Visitor {
 fn the_displayed_commands_start_agents_that_can_then_be_revoked() {
     let mut up = Up::start(&Options::coordinator());
     let (cli, admin) = (up.cli(), Visitor::operator(&up));
-    admin.get("/new/agent").shows("--grpc 0.0.0.0:");
+    let form = admin.get("/new/agent").shows("--grpc 0.0.0.0:");
+    assert!(!form.body.contains("another token"));
 
     let (path, page) = add_agent(&admin, &[("region", " EU "), ("agent_name", "rack 1")]);
     let page = page.shows("The region eu was created").shows("loopback");

@@ -66,7 +66,11 @@ impl AddPage {
     async fn load_defaults(&mut self, ctx: &Admin, headers: &HeaderMap) -> api::Result<()> {
         let defaults = api::fleet::default_join_addresses(ctx, browser_host(headers)).await?;
         self.default_addresses = defaults.addresses.join(", ");
-        self.warning = address_warning(&defaults.warning);
+        self.warning = address_warning(
+            &defaults
+                .warning
+                .replace("and create another token", "first"),
+        );
         Ok(())
     }
 }
