@@ -89,7 +89,10 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         scene.cli.ok(&[kind, "remove", name]);
     }
     scene.restart();
+    let viewer = Visit::begin(&scene.up, "viewer");
     for (_, _, incident) in &incidents {
+        let page = viewer.look(&format!("/incidents/{incident}")).body;
+        assert!(page.contains(">Edited<") && page.contains("wiki.example.com/zebra"));
         let shown = scene.cli.json(&["incident", "show", incident]);
         assert_eq!(
             annotations(&shown["monitor"]),
@@ -189,6 +192,8 @@ fn every_interface_sets_keeps_and_clears_annotations() {
     }
 
     apply(&exported);
-    let page = editor.look("/heartbeats/job").body;
+    for path in ["/monitors/shop", "/heartbeats/job"] {
+    let page = editor.look(path).body;
     assert!(page.contains("&#60;b&#62;zebra") && page.contains("href=\"https://wiki.example.com/"));
+}
 }

@@ -177,12 +177,13 @@ proptest! {
     #[test]
     fn no_message_is_beyond_a_limit_or_carries_markup(message in hostile()) {
         let link = message.link.as_deref().and_then(chat::link);
+        let links = [link, chat::runbook_link(&message)];
         for (text, max) in texts(&read(&message)) {
             prop_assert!(!text.is_empty());
             prop_assert!(text.encode_utf16().count() <= max, "{}", text);
-            let own = link.as_ref().map(|link| format!("<{}|", link.replace('&', "&amp;")));
+            let mut own = links.iter().flatten().map(|link| format!("<{}|", link.replace('&', "&amp;")));
             let brackets = text.matches('<').count();
-            let is_link = own.is_some_and(|own| text.starts_with(&own));
+            let is_link = own.any(|own| text.starts_with(&own));
             prop_assert_eq!(brackets, usize::from(is_link), "{}", text);
             for (at, _) in text.match_indices('&') {
                 let rest = &text[at..];
