@@ -193,7 +193,9 @@ fn every_interface_sets_keeps_and_clears_annotations() {
 
     apply(&exported);
     for path in ["/monitors/shop", "/heartbeats/job"] {
-    let page = editor.look(path).body;
-    assert!(page.contains("&#60;b&#62;zebra") && page.contains("href=\"https://wiki.example.com/"));
-}
+        let page = editor.look(path).body;
+        assert!(
+            page.contains("&#60;b&#62;zebra") && page.contains("href=\"https://wiki.example.com/")
+        );
+    }
 }
