@@ -12,6 +12,7 @@ pub mod annotations;
 pub mod assertion;
 pub mod certificate;
 pub mod cluster;
+pub mod csv;
 pub mod decide;
 pub mod difference;
 pub mod duration;

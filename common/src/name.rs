@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 mod characters;
 
 pub(crate) use characters::Class;
-pub use characters::{composed, composed_values, is_same};
+pub use characters::{composed, composed_values, has_labels, is_same};
 
 /// Longest name, in characters.
 pub const NAME_MAX: usize = 100;

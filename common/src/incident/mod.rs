@@ -30,12 +30,14 @@ use crate::time::Time;
 use crate::trace::CheckTrace;
 
 pub mod comparison;
+mod filter;
 mod latest;
 mod log;
 mod scheduled;
 pub(crate) mod snapshot;
 mod up_spans;
 
+pub use filter::IncidentFilter;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, Refusal};
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};

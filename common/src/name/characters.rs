@@ -110,6 +110,16 @@ pub fn is_same(one: &str, other: &str) -> bool {
     one == other || composed(one) == composed(other)
 }
 
+/// Whether `labels` contains every key and value of `required`.
+#[must_use]
+pub fn has_labels<'a>(
+    labels: &BTreeMap<String, String>,
+    required: impl IntoIterator<Item = (&'a String, &'a String)>,
+) -> bool {
+    let mut required = required.into_iter();
+    required.all(|(key, value)| labels.get(key).is_some_and(|own| is_same(own, value)))
+}
+
 /// Finds the first character of a composed text that a name cannot have at its place.
 pub(super) fn check(text: &str) -> Result<(), InvalidName> {
     let mut marks = 0;

@@ -115,7 +115,7 @@ impl Percent {
     /// All of it.
     pub const ALL: Self = Self(10_000);
 
-    fn of(part: Duration, whole: Duration) -> Option<Self> {
+    pub(super) fn of(part: Duration, whole: Duration) -> Option<Self> {
         let parts = (part.as_millis() * u128::from(Self::ALL.0)).checked_div(whole.as_millis())?;
         Some(u16::try_from(parts).map_or(Self::ALL, |parts| Self(parts).min(Self::ALL)))
     }

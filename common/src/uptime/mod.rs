@@ -24,6 +24,7 @@ use crate::time::Time;
 mod figures;
 mod log;
 mod outage;
+pub mod report;
 pub mod retention;
 mod spans;
 mod timeline;

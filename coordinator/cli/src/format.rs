@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use vigilmon_common::duration;
 use vigilmon_common::time::Time;
+pub(crate) use vigilmon_proto::convert::uptime::seconds_to_json as seconds;
 use vigilmon_proto::v1;
 
 use crate::output::columns;
@@ -41,15 +42,6 @@ pub(crate) fn now() -> Time {
 /// A span of the wire.
 pub(crate) fn span(span: Option<&prost_types::Duration>) -> Option<Duration> {
     span.and_then(vigilmon_proto::convert::span)
-}
-
-/// Seconds as JSON has them: whole where they are.
-pub(crate) fn seconds(span: Option<Duration>) -> Value {
-    match span {
-        None => Value::Null,
-        Some(span) if span.subsec_nanos() == 0 => json!(span.as_secs()),
-        Some(span) => json!(span.as_secs_f64()),
-    }
 }
 
 /// A span for people: `30s`, `1h30m`.

@@ -12,11 +12,9 @@ use vigilmon_common::redact::mask_tokens;
 use crate::failure::{Failure, exit};
 use crate::format;
 
-mod csv;
 mod fit;
 mod selected_project;
 
-pub(crate) use csv::csv;
 pub(crate) use fit::{GAP, columns, cut, wrapped};
 pub(crate) use selected_project::{select_project, with_selected_project};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use vigilmon_common::name::is_same;
+use vigilmon_common::name::has_labels;
 
 use super::{Result, error};
 
@@ -38,8 +38,7 @@ impl Filter {
         labels: &BTreeMap<String, String>,
         status: impl FnOnce() -> Option<i32>,
     ) -> bool {
-        let mut wanted = self.labels.iter();
-        wanted.all(|(key, value)| labels.get(key).is_some_and(|of| is_same(of, value)))
+        has_labels(labels, &self.labels)
             && (self.statuses.is_empty()
                 || status().is_some_and(|status| self.statuses.contains(&status)))
     }

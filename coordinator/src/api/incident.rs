@@ -1,11 +1,15 @@
 //! Incidents.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
+use vigilmon_common::name::has_labels;
+use vigilmon_common::problem::Problems;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
+use vigilmon_proto::convert::time;
 use vigilmon_proto::v1;
 
 use super::{Editor, Object, Result, Viewer, error, page};
@@ -23,6 +27,59 @@ pub(crate) async fn list(
     let size = page::size(request.page_size)?;
     let mut skip = page::skip(request.skip)?;
     let mut place = page::token(&request.page_token, IncidentPlace::read)?;
+    let filter = filter(ctx, &request).await?;
+    // Skip in steps, so that a large `skip` does not load the whole history at once.
+    while skip > 0 {
+        let step = skip.min(page::SIZE_MAX);
+        let skipped = ctx.find_incidents(&filter, place, step).await?;
+        place = skipped.last().map(|last| IncidentPlace::of(last)).or(place);
+        skip = if skipped.len() == step {
+            skip - step
+        } else {
+            0
+        };
+    }
+    let found = ctx.find_incidents(&filter, place, size + 1).await?;
+    let (incidents, next_page_token) = page::fill_with_token(
+        size,
+        &found,
+        |one| to_wire(ctx, one, Detail::WithoutTransitions),
+        |one| IncidentPlace::of(one).write(),
+    );
+    Ok(v1::ListIncidentsResponse {
+        incidents,
+        next_page_token,
+    })
+}
+
+/// Validates the filters of a request.
+pub(crate) async fn filter(
+    ctx: &Viewer,
+    request: &v1::ListIncidentsRequest,
+) -> Result<IncidentFilter> {
+    let mut problems = Problems::none();
+    let mut statuses = Vec::new();
+    for (index, &number) in request.statuses.iter().enumerate() {
+        let status = v1::IncidentStatus::try_from(number).unwrap_or_default();
+        match IncidentStatus::try_from(status) {
+            Ok(status) => statuses.push(status),
+            Err(_) => problems.add(
+                format!("statuses[{index}]"),
+                format!("{number} is not a valid status"),
+                "omit the filter to include every status",
+            ),
+        }
+    }
+    let [since, until] = [&request.since, &request.until].map(|at| at.as_ref().map(time));
+    if since
+        .zip(until)
+        .is_some_and(|(since, until)| since >= until)
+    {
+        let remedy = "specify an earlier start or a later end";
+        problems.add("since", "the start is not before the end", remedy);
+    }
+    problems.or(())?;
+
     let monitor = monitor_id(ctx, &request.monitor)?;
     // A deleted monitor keeps its incidents. Any other unknown ID is not found, except in `default`,
     // where earlier versions returned an empty list.
@@ -36,31 +93,23 @@ pub(crate) async fn list(
     {
         return Err(error::not_found(Object::Monitor, &request.monitor));
     }
-    // Skip in steps, so that a large `skip` does not load the whole history at once.
-    while skip > 0 {
-        let step = skip.min(page::SIZE_MAX);
-        let skipped = ctx
-            .incidents_behind(monitor, place, request.open_only, step)
-            .await?;
-        place = skipped.last().map(|last| IncidentPlace::of(last)).or(place);
-        skip = if skipped.len() == step {
-            skip - step
-        } else {
-            0
-        };
+    let mut labeled = HashSet::new();
+    if !request.labels.is_empty() {
+        let directory = ctx.directory();
+        let monitors = directory.monitors().map(|one| (one.id, &one.spec.labels));
+        let heartbeats = directory.heartbeats().map(|one| (one.id, &one.spec.labels));
+        let all = monitors.chain(heartbeats);
+        let matching = all.filter(|(_, labels)| has_labels(labels, &request.labels));
+        labeled.extend(matching.map(|(id, _)| id));
     }
-    let found = ctx
-        .incidents_behind(monitor, place, request.open_only, size + 1)
-        .await?;
-    let (incidents, next_page_token) = page::fill_with_token(
-        size,
-        &found,
-        |one| to_wire(ctx, one, Detail::WithoutTransitions),
-        |one| IncidentPlace::of(one).write(),
-    );
-    Ok(v1::ListIncidentsResponse {
-        incidents,
-        next_page_token,
+    Ok(IncidentFilter {
+        monitor,
+        labels: request.labels.clone().into_iter().collect(),
+        labeled,
+        statuses,
+        open_only: request.open_only,
+        since,
+        until,
     })
 }
 

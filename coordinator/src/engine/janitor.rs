@@ -28,9 +28,8 @@ const SEAL_AT: u64 = 5;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long raw results are kept.
 pub(crate) const RAW_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-/// How long summaries of results and what uptime is made of are kept: a year can be reported when it is
-/// over.
-const FIGURES_KEPT: Duration = Duration::from_secs(400 * 24 * 3600);
+/// How long response time summaries and uptime marks are kept.
+const FIGURES_KEPT: Duration = vigilmon_common::uptime::report::RETENTION;
 /// How long a closed incident stays in the state.
 const CLOSED_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
 /// How many closed incidents of an untrusted project stay in the state, which is held in memory.
@@ -188,6 +187,32 @@ mod tests {
             let listed = engine.incidents_behind(None, None, false, total + 1);
             assert_eq!(listed.await.unwrap().len(), total, "{name}");
         }
+        scene.stop().await;
+    }
+
+    #[tokio::test]
+    async fn paging_returns_archived_incidents_that_opened_in_the_same_millisecond() {
+        let scene = Scene::start().await;
+        for number in 0..40 {
+            let job = scene.create(&format!("job-{number}"), every(3600)).await;
+            scene.ping(job, Signal::Fail).await;
+            scene.settle().await;
+            scene.ping(job, Signal::Success).await;
+            scene.settle().await;
+        }
+        let engine = &scene.engine;
+        let later = scene.now() + CLOSED_KEPT * 2;
+        sweep(&engine.context, false, later).await.unwrap();
+        assert!(engine.incidents(false).is_empty());
+        let (mut place, mut listed) = (None, 0);
+        loop {
+            let page = engine.incidents_behind(None, place, false, 3).await;
+            let page = page.unwrap();
+            let Some(last) = page.last() else { break };
+            place = Some(crate::engine::IncidentPlace::of(last));
+            listed += page.len();
+        }
+        assert_eq!(listed, 40);
         scene.stop().await;
     }
 

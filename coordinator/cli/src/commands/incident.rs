@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
+use self::filter::ListArgs;
 use super::done;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
@@ -13,6 +14,7 @@ use crate::pages;
 
 mod comparison;
 mod facts;
+mod filter;
 mod list;
 mod why;
 
@@ -22,6 +24,7 @@ pub(crate) enum IncidentCommand {
     /// List incidents, newest first
     #[command(after_help = "Examples:\n  \
         vigilmon incident list --open\n  \
+        vigilmon incident list --label team=db --status resolved --since 7d\n  \
         vigilmon incident list --monitor api -o json")]
     List(ListArgs),
     /// Show an incident and its timeline
@@ -42,17 +45,6 @@ pub(crate) enum IncidentCommand {
     Resolve(ResolveArgs),
     /// Add a comment to an incident
     Comment(CommentArgs),
-}
-
-/// Which incidents.
-#[derive(Args, Debug)]
-pub(crate) struct ListArgs {
-    /// List only unresolved incidents
-    #[arg(long)]
-    open: bool,
-    /// List only incidents of this monitor (name or ID)
-    #[arg(long, value_name = "MONITOR", value_parser = crate::flags::non_empty)]
-    monitor: Option<String>,
 }
 
 /// An incident by id.
@@ -183,13 +175,11 @@ fn print(incident: &v1::Incident, format: Format, text: fn(&v1::Incident) -> Vec
 }
 
 async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let filter = args.request(client)?;
     let all = pages::all(async |page_token| {
         let request = v1::ListIncidentsRequest {
-            project: client.project.clone(),
-            open_only: args.open,
-            monitor: args.monitor.clone().unwrap_or_default(),
             page_token,
-            ..Default::default()
+            ..filter.clone()
         };
         let page = client
             .incidents()

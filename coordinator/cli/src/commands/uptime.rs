@@ -5,7 +5,9 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::report::Month;
 use vigilmon_proto::convert::timestamp;
+use vigilmon_proto::convert::uptime::{uptime_to_json, uptimes_to_csv};
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -15,18 +17,6 @@ use crate::local_zone;
 use crate::moment::Moment;
 use crate::output::{self, Format, Output};
 use crate::pages;
-
-/// The fields of a row, in the order of the columns of CSV.
-const FIELDS: [&str; 8] = [
-    "name",
-    "since",
-    "until",
-    "uptime_percent",
-    "coverage_percent",
-    "observed_seconds",
-    "down_seconds",
-    "outages",
-];
 
 /// Report the uptime of monitors and heartbeats
 ///
@@ -38,7 +28,7 @@ const FIELDS: [&str; 8] = [
     vigilmon uptime\n  \
     vigilmon uptime api shop --since 7d\n  \
     vigilmon uptime --since '2026-11-01 08:00' --tz Europe/Berlin\n  \
-    vigilmon uptime --since 2026-11-01 --until 2026-12-01 -o csv")]
+    vigilmon uptime --month 2026-11 -o csv")]
 pub(crate) struct UptimeArgs {
     /// Monitors and heartbeats to report on [default: all]
     #[arg(value_name = "NAME")]
@@ -50,6 +40,9 @@ pub(crate) struct UptimeArgs {
     /// End of the period, in the same format as --since [default: now]
     #[arg(long, value_name = "DATE", value_parser = Moment::parse)]
     until: Option<Moment>,
+    /// Report on a calendar month, such as 2026-11, instead of --since and --until
+    #[arg(long, value_name = "YYYY-MM", conflicts_with_all = ["since", "until"])]
+    month: Option<Month>,
     /// Time zone of the table and of dates without an offset: an IANA name, such as Europe/Berlin,
     /// or `local` [default: UTC]
     #[arg(long, value_name = "ZONE")]
@@ -73,7 +66,11 @@ fn time_zone(name: Option<&str>) -> Result<TimeZone, Failure> {
 /// Does it; the exit code.
 pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> Result<u8, Failure> {
     let zone = time_zone(args.tz.as_deref())?;
-    let [since, until] = [args.since, args.until].map(|moment| Some(moment?.time(&zone)));
+    let period = match args.month {
+        Some(month) => [month, month.next()].map(|it| Some(Moment::Civil(it.days().0.into()))),
+        None => [args.since, args.until],
+    };
+    let [since, until] = period.map(|moment| Some(moment?.time(&zone)));
     let wanted = v1::GetUptimeRequest {
         project: client.project.clone(),
         refs: args.names.clone(),
@@ -92,9 +89,8 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
     })
     .await
     .map_err(|failure| in_zone(failure, [since, until], &zone))?;
-    let values = || all.iter().map(to_json).collect::<Vec<Value>>();
     match output.format() {
-        None => output::csv(&FIELDS, &values()),
+        None => output::bytes(uptimes_to_csv(&all).as_bytes()),
         Some(Format::Table) => output::table(
             [
                 "NAME…",
@@ -109,10 +105,10 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
             ],
             all.iter().map(|uptime| row(uptime, &zone)).collect(),
         ),
-        Some(format) => output::data(format, &values().into()),
+        Some(format) => output::data(format, &all.iter().map(uptime_to_json).collect::<Value>()),
     }
     let lacks_offset = |moment: Option<Moment>| matches!(moment, Some(Moment::Civil(_)));
-    let assumes_utc = args.tz.is_none() && (lacks_offset(args.since) || lacks_offset(args.until));
+    let assumes_utc = args.tz.is_none() && period.into_iter().any(lacks_offset);
     if assumes_utc && local_zone::differs_from_utc() {
         output::note(
             "hint: dates without an offset are in UTC; add `--tz local` to use local time",
@@ -136,19 +132,6 @@ fn in_zone(mut failure: Failure, times: [Option<Time>; 2], zone: &TimeZone) -> F
         }
     }
     failure
-}
-
-fn to_json(uptime: &v1::Uptime) -> Value {
-    json!({
-        "name": uptime.name,
-        "since": format::time_json(uptime.since.as_ref()),
-        "until": format::time_json(uptime.until.as_ref()),
-        "uptime_percent": uptime.uptime_percent,
-        "coverage_percent": uptime.coverage_percent,
-        "observed_seconds": format::seconds(format::span(uptime.observed.as_ref())),
-        "down_seconds": format::seconds(format::span(uptime.down.as_ref())),
-        "outages": uptime.outages,
-    })
 }
 
 fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {

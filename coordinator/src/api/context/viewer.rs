@@ -11,7 +11,7 @@ use vigilmon_common::cluster::Listed;
 use vigilmon_common::decide::View;
 use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
-use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
@@ -90,6 +90,9 @@ impl Viewer {
         pub(crate) async fn ping_body(heartbeat: MonitorId, number: u64) -> Result<Option<Bytes>, CommandError>;
         pub(crate) async fn incidents_behind(
             monitor: Option<MonitorId>, place: Option<IncidentPlace>, only_open: bool, limit: usize
+        ) -> Result<Vec<Arc<Incident>>, CommandError>;
+        pub(crate) async fn find_incidents(
+            filter: &IncidentFilter, place: Option<IncidentPlace>, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;

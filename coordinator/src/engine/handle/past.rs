@@ -4,15 +4,16 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
 use vigilmon_common::time::Time;
 
 use super::Handle;
 use crate::engine::command::{CommandError, Object, not_found};
 use crate::store::StoreError;
 
-/// How many old incidents are read at once when one is looked for.
-const SEARCH_STEP: usize = 1000;
+/// The usual range of the number of incidents that one read of the history returns.
+const BATCH_MIN: usize = 16;
+const BATCH_MAX: usize = 1000;
 
 /// Where an incident stands in the list of all, the newest first.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -58,8 +59,11 @@ impl Handle {
         if let Ok(found) = self.incident(id) {
             return Ok(found);
         }
-        let found = self.find_older(|one| one.id == id, 1).await?.pop();
-        let found = found.ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
+        let found = self.find_older(None, Time::FAR_FUTURE, |one| one.id == id, 1);
+        let found = found
+            .await?
+            .pop()
+            .ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
         Ok(Arc::new(found))
     }
 
@@ -74,35 +78,45 @@ impl Handle {
         let present = present.iter().filter(|one| begins(one)).map(|one| one.id);
         let mut found: Vec<IncidentId> = present.collect();
         if found.is_empty() {
-            let older = self.find_older(begins, 2).await?;
+            let older = self.find_older(None, Time::FAR_FUTURE, begins, 2).await?;
             found.extend(older.iter().map(|one| one.id));
         }
         Ok(found)
     }
 
-    /// The first so many that are wanted of the history, newest first.
+    /// Up to `limit` matching incidents from the history that opened no later than `newest`, newest
+    /// first.
     async fn find_older(
         &self,
-        is_wanted: impl Fn(&Incident) -> bool,
-        enough: usize,
+        monitor: Option<MonitorId>,
+        mut newest: Time,
+        matches: impl Fn(&Incident) -> bool,
+        limit: usize,
     ) -> Result<Vec<Incident>, CommandError> {
+        let history = &self.stores().history;
         let mut found = Vec::new();
-        let mut before = Time::FAR_FUTURE;
+        let mut size = limit.saturating_mul(2).clamp(BATCH_MIN, BATCH_MAX);
         loop {
-            let history = &self.stores().history;
-            let older = history
-                .incidents_in(self.project.id, None, before, SEARCH_STEP)
-                .await;
-            let older = older.map_err(unavailable)?;
-            let last = older.last().map(|one| one.decided_at);
-            let full = older.len() == SEARCH_STEP;
-            found.extend(older.into_iter().filter(&is_wanted));
-            found.truncate(enough);
-            match last {
-                Some(last) if full && last < before && found.len() < enough => before = last,
-                _ => return Ok(found),
+            let before = Time::from_millis(newest.as_millis().saturating_add(1));
+            let batch = history.incidents_in(self.project.id, monitor, before, size);
+            let mut batch = batch.await.map_err(unavailable)?;
+            // A full batch can end among incidents of the same millisecond. The next batch starts
+            // with those, and grows until it contains them all.
+            let resume_at = batch.get(size - 1).map(|last| last.decided_at);
+            batch.retain(|one| Some(one.decided_at) != resume_at);
+            size = match batch.is_empty() {
+                true => size * 2,
+                false => (size * 2).min(BATCH_MAX),
+            };
+            found.extend(batch.into_iter().filter(&matches));
+            match resume_at {
+                Some(time) if found.len() < limit => newest = time,
+                _ => break,
             }
         }
+        found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        found.truncate(limit);
+        Ok(found)
     }
 
     /// The newest incidents behind a place, of one monitor or of all.
@@ -116,29 +130,40 @@ impl Handle {
         only_open: bool,
         limit: usize,
     ) -> Result<Vec<Arc<Incident>>, CommandError> {
-        let mut all = self.incidents(only_open);
-        all.retain(|one| monitor.is_none_or(|id| is_about(one, id)));
-        if !only_open {
-            let before = place.map_or(Time::FAR_FUTURE, |place| place.decided);
-            let history = &self.stores().history;
-            let older = history
-                .incidents_in(self.project.id, monitor, before, limit)
-                .await;
-            all.extend(older.map_err(unavailable)?.into_iter().map(Arc::new));
-        }
-        all.retain(|one| place.is_none_or(|place| IncidentPlace::of(one) < place));
-        all.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
-        // One that just moved from the state to the history may have been met in both.
-        all.dedup_by_key(|one| one.id);
-        all.truncate(limit);
-        Ok(all)
+        let filter = IncidentFilter {
+            monitor,
+            open_only: only_open,
+            ..IncidentFilter::default()
+        };
+        self.find_incidents(&filter, place, limit).await
     }
-}
 
-fn is_about(incident: &Incident, monitor: MonitorId) -> bool {
-    match &incident.subject {
-        Subject::Monitor(facts) => facts.id == monitor,
-        Subject::System(_) => false,
+    /// The newest incidents after `place` in the list that match the filter, however old they are.
+    ///
+    /// # Errors
+    /// The history store failed.
+    pub async fn find_incidents(
+        &self,
+        filter: &IncidentFilter,
+        place: Option<IncidentPlace>,
+        limit: usize,
+    ) -> Result<Vec<Arc<Incident>>, CommandError> {
+        let matches = |one: &Incident| {
+            place.is_none_or(|place| IncidentPlace::of(one) < place) && filter.matches(one)
+        };
+        let mut found = self.incidents(filter.open_only);
+        found.retain(|one| matches(one));
+        // The history contains only resolved incidents.
+        if filter.accepts(IncidentStatus::Resolved) {
+            let newest = place.map_or(Time::FAR_FUTURE, |place| place.decided);
+            let older = self.find_older(filter.monitor, newest, matches, limit);
+            found.extend(older.await?.into_iter().map(Arc::new));
+        }
+        found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        // An incident that is being archived can be in both stores.
+        found.dedup_by_key(|one| one.id);
+        found.truncate(limit);
+        Ok(found)
     }
 }
 

@@ -1,16 +1,13 @@
-//! CSV as RFC 4180 has it, for spreadsheets.
+//! Writes CSV (RFC 4180) that is safe to open in a spreadsheet.
 
 use serde_json::Value;
 
-/// What a spreadsheet takes for the begin of a formula.
+/// The characters that start a formula in a spreadsheet.
 const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
-/// Prints rows under their heads: of each, the fields of these names.
-pub(crate) fn csv(head: &[&str], rows: &[Value]) {
-    super::bytes(written(head, rows).as_bytes());
-}
-
-fn written(head: &[&str], rows: &[Value]) -> String {
+/// A header line with the names in `head`, and a line with those fields of each row.
+#[must_use]
+pub fn write(head: &[&str], rows: &[Value]) -> String {
     let mut text = line(head.iter().map(|name| (*name).to_owned()));
     for row in rows {
         text += &line(head.iter().map(|name| cell(&row[*name])));
@@ -22,14 +19,15 @@ fn line(cells: impl Iterator<Item = String>) -> String {
     cells.collect::<Vec<_>>().join(",") + "\r\n"
 }
 
-/// A text that would be run as a formula begins with an apostrophe, as spreadsheets have it
-/// themselves.
+/// Prefixes an apostrophe to text that a spreadsheet would evaluate as a formula.
 fn cell(value: &Value) -> String {
     let text = match value {
         Value::Null => return String::new(),
         Value::String(text) if text.starts_with(FORMULA) => format!("'{text}"),
         Value::String(text) => text.clone(),
-        other => return other.to_string(),
+        Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
+            return value.to_string();
+        }
     };
     if text.contains([',', '"', '\r', '\n']) {
         return format!("\"{}\"", text.replace('"', "\"\""));
@@ -51,7 +49,7 @@ mod tests {
             json!({ "name": "two\nlines", "percent": -1 }),
         ];
         assert_eq!(
-            written(&["name", "percent"], &rows),
+            write(&["name", "percent"], &rows),
             "name,percent\r\n\"shop, \"\"new\"\"\",99.95\r\n'=1+1,\r\n\"two\nlines\",-1\r\n"
         );
     }

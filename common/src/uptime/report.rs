@@ -1,0 +1,212 @@
+//! Monthly uptime reports: the calendar month, the order of the rows and their totals.
+
+use std::cmp::Reverse;
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ToSpan};
+
+use super::{Percent, Span, Uptime};
+use crate::time::Time;
+
+/// How long uptime history is kept. A whole year can still be reported after it has ended.
+pub const RETENTION: Duration = Duration::from_hours(400 * 24);
+
+/// A calendar month in UTC, written as `2026-11`.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Month {
+    first_day: Date,
+}
+
+/// A text that is not a month.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("use the format YYYY-MM, such as 2026-11")]
+pub struct InvalidMonth;
+
+impl Month {
+    /// The month that contains `time`.
+    #[must_use]
+    pub fn containing(time: Time) -> Self {
+        let time = Timestamp::from_millisecond(time.as_millis()).unwrap_or_default();
+        Self {
+            first_day: TimeZone::UTC.to_datetime(time).date().first_of_month(),
+        }
+    }
+
+    /// The month before this one.
+    #[must_use]
+    pub fn previous(self) -> Self {
+        Self {
+            first_day: self.first_day.saturating_sub(1.month()).first_of_month(),
+        }
+    }
+
+    /// The month after this one.
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self {
+            first_day: self.first_day.saturating_add(1.month()).first_of_month(),
+        }
+    }
+
+    /// The first and the last day.
+    #[must_use]
+    pub fn days(self) -> (Date, Date) {
+        (self.first_day, self.first_day.last_of_month())
+    }
+
+    /// From its first midnight to that of the next month.
+    #[must_use]
+    pub fn span(self) -> Span {
+        let start = |month: Self| {
+            let since_epoch = month
+                .first_day
+                .duration_since(jiff::civil::date(1970, 1, 1));
+            Time::from_secs(since_epoch.as_secs())
+        };
+        Span {
+            from: start(self),
+            to: start(self.next()),
+        }
+    }
+
+    /// The English name with the year, such as `November 2026`.
+    #[must_use]
+    pub fn name(self) -> String {
+        self.first_day.strftime("%B %Y").to_string()
+    }
+}
+
+impl FromStr for Month {
+    type Err = InvalidMonth;
+
+    fn from_str(text: &str) -> Result<Self, InvalidMonth> {
+        let (year, month) = text.trim().split_once('-').ok_or(InvalidMonth)?;
+        let year = year.parse().ok().filter(|year| (1970..9999).contains(year));
+        let (year, month) = year.zip(month.parse().ok()).ok_or(InvalidMonth)?;
+        let first_day = Date::new(year, month, 1).map_err(|_| InvalidMonth)?;
+        Ok(Self { first_day })
+    }
+}
+
+impl fmt::Display for Month {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.first_day.strftime("%Y-%m"))
+    }
+}
+
+/// A sort key that puts the lowest uptime first, and what was not observed last.
+#[must_use]
+pub fn worst_first(uptime: &Uptime) -> impl Ord + use<> {
+    let percent = uptime.uptime();
+    (
+        percent.is_none(),
+        percent,
+        Reverse((uptime.down, uptime.outages)),
+        uptime.span.length().is_zero(),
+    )
+}
+
+/// The sums over several monitors and heartbeats.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Totals {
+    /// The time in which they existed.
+    pub existed: Duration,
+    /// The observed time.
+    pub observed: Duration,
+    /// The downtime.
+    pub down: Duration,
+    /// The number of outages.
+    pub outages: usize,
+    /// The number of monitors and heartbeats with an outage.
+    pub affected: usize,
+}
+
+impl Totals {
+    /// Adds up the rows of a report.
+    #[must_use]
+    pub fn of<'a>(rows: impl IntoIterator<Item = &'a Uptime>) -> Self {
+        rows.into_iter().fold(Self::default(), |sum, row| Self {
+            existed: sum.existed + row.span.length(),
+            observed: sum.observed + row.observed,
+            down: sum.down + row.down,
+            outages: sum.outages + row.outages,
+            affected: sum.affected + usize::from(row.outages > 0),
+        })
+    }
+
+    /// The uptime, weighted by observed time. `None` if nothing was observed.
+    #[must_use]
+    pub fn uptime(&self) -> Option<Percent> {
+        Percent::of(self.observed.saturating_sub(self.down), self.observed)
+    }
+
+    /// The share of the time that was observed. `None` if nothing existed.
+    #[must_use]
+    pub fn coverage(&self) -> Option<Percent> {
+        Percent::of(self.observed, self.existed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(existed: u64, observed: u64, down: u64) -> Uptime {
+        Uptime {
+            span: Span {
+                from: Time::EPOCH,
+                to: Time::EPOCH + Duration::from_hours(existed),
+            },
+            observed: Duration::from_hours(observed),
+            down: Duration::from_hours(down),
+            outages: usize::from(down > 0),
+        }
+    }
+
+    #[test]
+    fn a_month_follows_the_calendar() {
+        let february: Month = " 2028-2 ".parse().unwrap();
+        let span = february.span();
+        assert_eq!(span.from.to_rfc3339(), "2028-02-01T00:00:00.000Z");
+        assert_eq!(span.to.to_rfc3339(), "2028-03-01T00:00:00.000Z");
+        assert_eq!(february.days().1.to_string(), "2028-02-29");
+        assert_eq!(february.name(), "February 2028");
+        assert_eq!(february.previous().previous().to_string(), "2027-12");
+        assert_eq!(Month::containing(span.to.moved(-1)), february);
+        assert_eq!(Month::containing(span.to), february.next());
+    }
+
+    #[test]
+    fn a_malformed_month_is_rejected() {
+        for text in [
+            "",
+            "2026",
+            "2026-13",
+            "2026-00",
+            "26-11",
+            "2026-11-01",
+            "9999-12",
+            "May",
+        ] {
+            assert_eq!(text.parse::<Month>(), Err(InvalidMonth), "{text}");
+        }
+    }
+
+    #[test]
+    fn rows_are_ranked_and_weighted_by_observed_time() {
+        let expected = [row(10, 10, 5), row(90, 90, 0), row(100, 0, 0), row(0, 0, 0)];
+        let mut rows = expected;
+        rows.reverse();
+        rows.sort_by_key(worst_first);
+        assert_eq!(rows, expected);
+        let totals = Totals::of(&rows);
+        assert_eq!(totals.uptime().unwrap().to_string(), "95.00%");
+        assert_eq!(totals.coverage().unwrap().to_string(), "50.00%");
+        assert_eq!((totals.outages, totals.affected), (1, 1));
+        assert_eq!(Totals::of(&rows[2..]).uptime(), None);
+    }
+}
