@@ -2,6 +2,7 @@
 
 import "./charts.js";
 import "./filters.js";
+import "./filter-form.js";
 import "./forms.js";
 import "./history.js";
 import "./selection.js";

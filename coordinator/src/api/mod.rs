@@ -52,7 +52,7 @@ pub(crate) mod status_page;
 mod surroundings;
 pub(crate) mod token;
 mod trust;
-mod uptime;
+pub(crate) mod uptime;
 mod user;
 mod warnings;
 

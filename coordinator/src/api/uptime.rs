@@ -1,15 +1,20 @@
 //! Uptime reports.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::unheard;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::uptime::Span;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::report::Month;
+use vigilmon_common::uptime::{Span, Uptime};
 use vigilmon_proto::convert::time;
 use vigilmon_proto::convert::uptime::{lately_to_wire, uptime_to_wire};
 use vigilmon_proto::v1;
 
-use super::{ApiError, Object, Result, Viewer, page};
+use super::{ApiError, Object, Result, Viewer, error, page};
 use crate::engine::Watched;
 
 /// The length of a report that has no start time.
@@ -36,6 +41,53 @@ pub(crate) async fn get(
         uptimes,
         next_page_token,
     })
+}
+
+/// A monitor or heartbeat in a monthly report.
+pub(crate) struct ReportRow {
+    pub(crate) id: MonitorId,
+    pub(crate) name: Name,
+    pub(crate) is_heartbeat: bool,
+    pub(crate) created_at: Time,
+    pub(crate) uptime: Uptime,
+}
+
+/// The uptime of all matching monitors and heartbeats in a month, sorted by name like [`get`].
+pub(crate) async fn report(
+    ctx: &Viewer,
+    month: Month,
+    matches: impl Fn(&unheard::Watched<'_>) -> bool,
+) -> Result<Vec<ReportRow>> {
+    if month > Month::containing(ctx.now()) {
+        let message = format!("{month} is in the future");
+        return Err(error::invalid_field("month", &message, "specify an earlier month"));
+    }
+    let (mut watched, mut heartbeats) = (Vec::new(), HashSet::new());
+    {
+        let directory = ctx.directory();
+        let mut add = |one: unheard::Watched<'_>, created_at| {
+            if matches(&one) {
+                watched.push(Watched { id: one.id, name: one.name.clone(), created_at });
+            }
+        };
+        for monitor in directory.monitors() {
+            add((&**monitor).into(), monitor.created_at);
+        }
+        for heartbeat in directory.heartbeats() {
+            add((&**heartbeat).into(), heartbeat.created_at);
+            heartbeats.insert(heartbeat.id);
+        }
+    }
+    watched.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
+    let uptimes = ctx.uptime(&watched, month.span()).await?;
+    let rows = watched.into_iter().zip(uptimes).map(|(one, uptime)| ReportRow {
+        is_heartbeat: heartbeats.contains(&one.id),
+        id: one.id,
+        name: one.name,
+        created_at: one.created_at,
+        uptime,
+    });
+    Ok(rows.collect())
 }
 
 /// The `uptime` field of a monitor or heartbeat.

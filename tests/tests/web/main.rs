@@ -13,6 +13,7 @@ mod heartbeats;
 mod history_bar;
 mod monitor_page;
 mod overview;
+mod reports;
 mod sign_up;
 mod status_page;
 mod status_pages_form;

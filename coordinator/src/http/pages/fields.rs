@@ -179,6 +179,20 @@ impl Fields {
         }
     }
 
+    /// Removes the field of a key that this form cannot set.
+    pub(super) fn remove(&mut self, name: &str) {
+        for group in &mut self.groups {
+            group.fields.retain(|field| field.name != name);
+        }
+    }
+
+    /// Makes a script fill in the browser's time zone if this field is empty.
+    pub(super) fn default_to_local_zone(&mut self, name: &str) {
+        for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
+            field.local_zone |= field.name == name;
+        }
+    }
+
     pub(super) fn has_invalid_field(&self) -> bool {
         let mut fields = self.groups.iter().flat_map(|group| &group.fields);
         fields.any(|field| !field.wrong.is_empty())
@@ -537,6 +551,7 @@ impl Way {
         let of_channels = look.is_some_and(|look| look.values == Values::Channels);
         match &key.value {
             ValueType::Text(_) if of_channels => Self::One,
+            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Choices) => Self::One,
             ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Multiline) => {
                 Self::Area
             }
@@ -716,7 +731,7 @@ fn offered<M>(key: &Key<M>, look: Option<&Look>, lists: &Lists) -> Vec<(String, 
         ValueType::Word(all, _) | ValueType::Words(all, _) => words(&all.list()),
         ValueType::Events(_) => words(&vigilmon_common::notify::channel::event::ALL),
         _ if look.is_some_and(|look| look.values == Values::Channels) => lists.channels.clone(),
-        _ => Vec::new(),
+        _ => called.iter().map(|(value, _)| word(value)).collect(),
     }
 }
 

@@ -1,29 +1,28 @@
 //! The list of incidents, and the rows in which other pages show some: the newest first, and before
 //! them on the first page what is open, however old it is.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{Query, State};
-use serde::Deserialize;
-use vigilmon_common::incident::{Incident, Scope, Subject};
+use axum::extract::State;
+use vigilmon_common::incident::{Incident, IncidentFilter, Scope, Subject};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::mask_tokens;
+use vigilmon_common::uptime::LATELY;
 use vigilmon_common::time::Time;
 
+use self::view::{STATES, View};
 use super::format::{When, lasting};
+use super::params::{FilterErrors, Params, suggested_labels, suggested_names};
+use super::uptime::SPANS as PERIOD_NAMES;
 use super::{Frame, PageResult, Pages, Wanted};
-use crate::api::{IncidentPlace, Resources, Viewer};
+use crate::api::{self, ApiError, IncidentPlace, Resources, Viewer};
+
+mod view;
 
 /// Incidents on a page.
 const PAGE: usize = 50;
-
-/// Which incidents are wanted; whatever cannot be read counts as absent.
-#[derive(Deserialize)]
-pub(super) struct Asked {
-    #[serde(default)]
-    only: String,
-    #[serde(default)]
-    behind: String,
-}
 
 /// An incident in a list.
 pub(super) struct IncidentRow {
@@ -75,52 +74,106 @@ pub(super) fn what(incident: &Incident) -> String {
     }
 }
 
+/// A link that filters by state.
+struct Chip {
+    state: &'static str,
+    path: String,
+    is_current: bool,
+    /// Only open incidents are counted, because they are all in memory.
+    count: Option<usize>,
+}
+
+struct Period {
+    value: &'static str,
+    name: &'static str,
+    is_selected: bool,
+}
+
 #[derive(Template)]
 #[template(path = "pages/incidents.html", blocks = ["main"])]
 struct IncidentsPage {
     frame: Frame,
-    only_open: bool,
+    view: View,
+    errors: FilterErrors,
+    is_state_valid: bool,
+    chips: Vec<Chip>,
+    periods: Vec<Period>,
+    /// The suggestions for the monitor and label filters.
+    names: Vec<String>,
+    labels: Vec<String>,
     rows: Vec<IncidentRow>,
-    /// Whether the list begins with the newest.
+    /// Whether this is the first page.
     first: bool,
     after: Option<String>,
 }
 
-/// The list.
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
     wanted: Wanted,
-    Query(asked): Query<Asked>,
+    params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
-    let only_open = asked.only == "open";
-    let place = IncidentPlace::read(&asked.behind);
-    let found = ctx
-        .incidents_behind(None, place, only_open, PAGE + 1)
-        .await?;
-    let only = if only_open { "only=open&" } else { "" };
+    let view = View::read(&ctx, &params);
+    let place = IncidentPlace::read(params.one("behind"));
+    let mut problems = Problems::none();
+    let filter = validate(&ctx, &view, &mut problems).await?;
+    let (mut found, mut open, mut open_count) = (Vec::new(), Vec::new(), None);
+    if let Some(filter) = filter {
+        found = ctx.find_incidents(&filter, place, PAGE + 1).await?;
+        let any_state = IncidentFilter { statuses: Vec::new(), ..filter.clone() };
+        open = ctx.incidents(true);
+        open.retain(|one| any_state.matches(one));
+        open_count = Some(open.len());
+        open.retain(|one| place.is_none() && filter.accepts(one.status));
+        open.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+    }
     let last = found.get(PAGE - 1).filter(|_| found.len() > PAGE);
-    let after = last.map(|last| {
-        let place = IncidentPlace::of(last).write();
-        format!("/incidents?{only}behind={place}")
+    let chips = STATES.iter().map(|&(state, _)| Chip {
+        state,
+        path: view.with_state(state).path(""),
+        is_current: view.state == state,
+        count: open_count.filter(|_| state == "open"),
+    });
+    let chips: Vec<Chip> = chips.collect();
+    let periods = LATELY.iter().zip(PERIOD_NAMES).map(|(&(value, _), name)| Period {
+        value,
+        name,
+        is_selected: view.period == value,
     });
     let page = {
-        let open = match place {
-            None => ctx.incidents(true),
-            Some(_) => Vec::new(),
-        };
         let directory = ctx.resources();
         let shown = open_first(&open, found.get(..PAGE).unwrap_or(&found));
         IncidentsPage {
             frame,
-            only_open,
+            errors: FilterErrors(problems),
+            is_state_valid: chips.iter().any(|chip| chip.is_current),
+            chips,
+            periods: periods.collect(),
+            names: suggested_names(&directory),
+            labels: suggested_labels(&directory),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
             first: place.is_none(),
-            after,
+            after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
+            view,
         }
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+}
+
+/// The filter of a view. `None` if it is invalid, with the reasons in `problems`.
+async fn validate(ctx: &Viewer, view: &View, problems: &mut Problems) -> api::Result<Option<IncidentFilter>> {
+    let request = view.request(ctx.now(), problems);
+    match api::incident::filter(ctx, &request).await {
+        Ok(filter) => return Ok(problems.is_empty().then_some(filter)),
+        Err(ApiError::Invalid(found)) => problems.extend(found),
+        Err(ApiError::NotFound { .. }) => {
+            let message = format!("no monitor or heartbeat is named “{}”", view.monitor);
+            problems.add("monitor", mask_tokens(&message), "check the spelling");
+        }
+        Err(error) => return Err(error),
+    }
+    Ok(None)
 }
 
 /// The newest of a page, with what is open before them.

@@ -69,8 +69,10 @@ mod monitor;
 mod not_found;
 mod oidc;
 mod overview;
+mod params;
 mod phases;
 mod project_path;
+mod reports;
 mod response_times;
 pub(crate) mod routes;
 mod routing;
@@ -308,6 +310,23 @@ impl Wanted {
     fn answer(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
         let counts = live::count_headers(frame.down, &frame.heartbeats);
         (counts, self.rendered(page, main)).into_response()
+    }
+
+    /// Responds with 304 to a live update that already has this version, so that a costly page need
+    /// not be calculated. See [`Self::versioned`].
+    fn unchanged(&self, frame: &Frame, version: &str) -> Option<Response> {
+        let counts = live::count_headers(frame.down, &frame.heartbeats);
+        let is_known = self.part && self.known == Some(entity_tag(version));
+        is_known.then(|| (StatusCode::NOT_MODIFIED, counts).into_response())
+    }
+
+    /// Identifies a live update by `version`, if there is one, instead of by its content.
+    fn versioned(&self, mut response: Response, version: Option<&str>) -> Response {
+        let tag = version.filter(|_| self.part).map(entity_tag);
+        if let Some(Ok(tag)) = tag.map(HeaderValue::try_from) {
+            response.headers_mut().insert(ETAG, tag);
+        }
+        response
     }
 
     fn rendered(&self, page: &impl Template, main: &impl Template) -> Response {

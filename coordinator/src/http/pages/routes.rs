@@ -10,7 +10,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use super::form_page::FORM_MAX;
 use super::{
     Pages, agents, bulk, channels, check, heartbeat, heartbeats, incident, incidents, live,
-    monitor, overview, routing, settings, status_pages, switcher, wall,
+    monitor, overview, reports, routing, settings, silences, status_pages, switcher, wall,
 };
 
 /// A row of [`PROJECT_PAGES`].
@@ -65,6 +65,10 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/incidents/{id}" incident::page;
     Post      "/incidents/{id}/{action}" incident::act;
 
+    Get       "/reports" reports::redirect;
+    Get       "/reports/uptime" reports::page;
+    Get       "/reports/uptime.csv" reports::csv;
+
     Get       "/alerts/channels" channels::page;
     Get       "/new/channel/{kind}" channels::form::new;
     LargePost "/new/channel/{kind}" channels::form::add;
@@ -79,6 +83,13 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/alerts/routing/{reference}/edit" routing::form::edit;
     LargePost "/alerts/routing/{reference}/edit" routing::form::save;
     Post      "/alerts/routing/{reference}/remove" routing::remove;
+
+    Get       "/alerts/silences" silences::list::page;
+    Post      "/alerts/silences/{reference}/end" silences::list::end;
+    Get       "/new/silence" silences::form::new_silence;
+    LargePost "/new/silence" silences::form::add_silence;
+    Get       "/new/maintenance" silences::form::new_maintenance;
+    LargePost "/new/maintenance" silences::form::add_maintenance;
 
     Get       "/publish/pages" status_pages::page;
     Get       "/new/status-page" status_pages::form::new;

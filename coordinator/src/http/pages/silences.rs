@@ -1,13 +1,17 @@
-//! Banners for active silences and maintenance windows.
+//! Silences and maintenance windows. This module has the banner that other pages include.
 
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::unheard::Watched;
-use vigilmon_common::silence;
+use vigilmon_common::silence::{self, Schedule};
 
 use super::format::When;
 use crate::api::Viewer;
 
-/// The most silences that a page lists.
+pub(super) mod form;
+pub(super) mod list;
+
+const LIST: &str = "/alerts/silences";
+/// The most silences that the banner lists.
 const LISTED_MAX: usize = 5;
 
 /// The active silences, for `pages/silences.html`.
@@ -19,6 +23,9 @@ pub(super) struct Silences {
 }
 
 pub(super) struct Banner {
+    pub(super) id: String,
+    /// Ending a recurring silence also cancels its future windows, so the banner does not offer it.
+    pub(super) is_recurring: bool,
     /// The type, name and reason.
     pub(super) title: String,
     /// The notifications that it holds.
@@ -42,6 +49,8 @@ impl Silences {
             .iter()
             .take(LISTED_MAX)
             .map(|(silence, until)| Banner {
+                id: silence.id.to_string(),
+                is_recurring: matches!(silence.schedule, Schedule::Repeated { .. }),
                 title: silence.to_string(),
                 scope: silence.scope(&routing),
                 until: When::at(*until),

@@ -18,6 +18,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/incidents/{id}", &["$incident"]),
     ("/alerts/channels/{reference}", &["$channel"]),
     ("/alerts/routing/{reference}", &["$route"]),
+    ("/alerts/silences/{reference}", &["$silence"]),
     ("/publish/pages/{reference}", &["$page", "zq7xmark-page"]),
     ("/agents/{id}", &["$agent"]),
     ("/agents/tokens/{id}", &["$agent_token"]),
@@ -120,6 +121,8 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
         "/alerts/channels/$own_channel",
         "/alerts/channels/$own_channel/edit",
         "/alerts/routing/$own_route/edit",
+        "/incidents?monitor=$monitor",
+        "/new/silence?monitor=$monitor",
         "/publish/pages/$own_page",
         "/publish/pages/$own_page/edit",
     ] {

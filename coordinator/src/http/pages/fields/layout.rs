@@ -44,6 +44,8 @@ pub(crate) enum Values {
     Colour,
     /// Text that may have several lines.
     Multiline,
+    /// One of the texts in `called`.
+    Choices,
     /// Any text, with these suggestions.
     Suggested(&'static [&'static str]),
     TimeZones,
@@ -111,6 +113,12 @@ impl Look {
         self
     }
 
+    /// The value and label of each option of a select element.
+    pub(crate) const fn choices(mut self, choices: &'static [(&'static str, &'static str)]) -> Self {
+        self.values = Values::Choices;
+        self.called(choices)
+    }
+
     pub(crate) const fn suggest(mut self, values: &'static [&'static str]) -> Self {
         self.values = Values::Suggested(values);
         self
@@ -126,7 +134,7 @@ impl Look {
         self
     }
 
-    /// The value and label of each case. The first is the default. Each needs a rule in `base.css`.
+    /// The value and label of each case. The first is the default. Each needs a CSS rule.
     pub(crate) const fn cases(mut self, cases: &'static [(&'static str, &'static str)]) -> Self {
         self.values = Values::Cases;
         self.called(cases)

@@ -1,0 +1,25 @@
+// @ts-check
+// Enhances the filter forms of the incident list and the uptime report.
+
+const form = document.querySelector("form.filter-form");
+
+// Keeps empty filters out of the URL.
+form?.addEventListener("formdata", (event) => {
+  const { formData } = /** @type {FormDataEvent} */ (event);
+  for (const [name, value] of [...formData]) {
+    if (value === "") formData.delete(name);
+  }
+});
+
+// A period and dates exclude each other, so the one that was changed last applies.
+form?.addEventListener("change", ({ target }) => {
+  const period = form.querySelector("select[name=period]");
+  if (!(period instanceof HTMLSelectElement)) return;
+  const dates = [...form.querySelectorAll("input")].filter(({ name }) => name === "since" || name === "until");
+  if (target !== period) {
+    if (dates.some((date) => date.value)) period.value = "";
+  } else if (period.value) {
+    for (const date of dates) date.value = "";
+  }
+  period.options[0].textContent = dates.some((date) => date.value) ? "Selected dates" : "Any time";
+});

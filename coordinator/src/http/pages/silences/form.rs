@@ -1,0 +1,215 @@
+//! The forms that create a silence or a maintenance window.
+
+use axum::Form as Posted;
+use axum::extract::State;
+use axum::response::Response;
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::keys::{MAINTENANCE, SILENCE};
+use vigilmon_proto::v1;
+
+use super::LIST;
+use crate::api::silence::{create, validate_create};
+use crate::api::{Editor, Object, not_found};
+use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
+use crate::http::pages::form_page::{About, Asking, FILL, Link, of_fields, submit};
+use crate::http::pages::params::{Params, watched_name};
+use crate::http::pages::{PageResult, Pages, Wanted, see_other};
+
+#[rustfmt::skip] // One or two lines per field.
+static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            looks: &[
+                look("name", "Name").like("db-upgrade").hint(""),
+                look("scope", "Applies to")
+                    .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
+                    .hint("Only notifications are held. Checks continue to run, and incidents still open."),
+                look("monitor", "Monitors and heartbeats").only_for("selected").watched().like("my-site")
+                    .hint("One name per line. Leave empty to select by label."),
+                look("labels", "Labels").only_for("selected").like("team=web")
+                    .hint("Match only monitors and heartbeats with all of these labels. One key=value pair per line."),
+                look("at", "Start time").short().like("now").hint("Such as 22:00 or 2027-03-28 02:30."),
+                look("tz", "Time zone").short().time_zones()
+                    .hint("If daylight saving time skips or repeats a time, both interpretations are covered."),
+                look("for", "Duration").suggest(&["30m", "1h", "2h", "4h", "8h", "1d", "7d"])
+                    .hint("Such as 30m or 2h, at most 30d."),
+                look("until", "End time").short().hint("Instead of a duration. Same format as the start time."),
+                look("every", "Repeat").choices(&[("", "Never"), ("daily", "Daily"), ("weekly", "Weekly")])
+                    .hint("Weekly repeats on the weekday of the start."),
+                look("cron", "Cron expression").short()
+                    .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
+                look("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
+            ],
+        },
+        Group {
+            title: "Advanced",
+            looks: &[
+                look("severity", "Severities").hint("Select none to hold notifications of all severities."),
+                look("channel", "Channels").channels().hint("Select none to hold notifications to all channels."),
+            ],
+        },
+    ],
+};
+
+/// The API's errors refer to CLI flags. Longer phrases precede the flags that they contain.
+const FORM_WORDING: [(&str, &str); 9] = [
+    ("specify --for 2h or --until 07:00", "enter a duration or an end time"),
+    ("add --at, such as --at 22:00", "enter one, such as 22:00"),
+    ("add it first, or remove the matcher", "check the spelling"),
+    ("ends before it starts", "ends in the past or before it starts"),
+    ("--at and --tz", "the start time and the time zone"),
+    ("--at", "a start time"),
+    ("--every", "Repeat"),
+    ("--for", "a duration"),
+    ("--cron", "a cron expression"),
+];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Silence,
+    Maintenance,
+}
+
+impl Kind {
+    fn link(self, current: Self) -> Link {
+        let link = match self {
+            Self::Silence => Link::to("/new/silence", "Silence"),
+            Self::Maintenance => Link::to("/new/maintenance", "Maintenance window"),
+        };
+        Link { here: self == current, ..link }
+    }
+}
+
+pub(crate) async fn new_silence(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, params: Params) -> Response {
+    SilenceForm::new(&pages, &ctx, wanted, Kind::Silence).begin(&params)
+}
+
+pub(crate) async fn new_maintenance(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, params: Params) -> Response {
+    SilenceForm::new(&pages, &ctx, wanted, Kind::Maintenance).begin(&params)
+}
+
+pub(crate) async fn add_silence(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, Posted(sent): Sent) -> PageResult {
+    let form = SilenceForm::new(&pages, &ctx, wanted, Kind::Silence);
+    form.save(Given::sent(sent)).await
+}
+
+pub(crate) async fn add_maintenance(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, Posted(sent): Sent) -> PageResult {
+    let form = SilenceForm::new(&pages, &ctx, wanted, Kind::Maintenance);
+    form.save(Given::sent(sent)).await
+}
+
+struct SilenceForm<'a> {
+    asking: Asking<'a, v1::SilenceDefinition>,
+    kind: Kind,
+}
+
+impl<'a> SilenceForm<'a> {
+    fn new(pages: &'a Pages, ctx: &'a Editor, wanted: Wanted, kind: Kind) -> Self {
+        let (heading, table) = match kind {
+            Kind::Silence => ("New silence", &SILENCE),
+            Kind::Maintenance => ("New maintenance window", &MAINTENANCE),
+        };
+        let asking = Asking {
+            pages,
+            ctx,
+            wanted,
+            here: "alerts",
+            list: Link::to(LIST, "Silences"),
+            can_try: false,
+            // Silences cannot be edited.
+            load: |_, reference| Err(not_found(Object::Silence, reference)),
+            form: Form { table, kind: "", layout: &LAYOUT },
+            about: About::New {
+                heading,
+                form: kind.link(kind).path,
+                kinds: vec![Kind::Silence.link(kind), Kind::Maintenance.link(kind)],
+                like: None,
+            },
+        };
+        Self { asking, kind }
+    }
+
+    /// The form with the monitors and labels that the URL specifies.
+    fn begin(&self, params: &Params) -> Response {
+        let name = |reference: &str| watched_name(self.asking.ctx, reference).unwrap_or_else(|| reference.to_owned());
+        let mut given = Given::default();
+        given.set_lines("monitor", params.all("monitor").map(name).collect());
+        given.set_lines("labels", params.all("label").map(str::to_owned).collect());
+        self.render(&given, &Problems::none())
+    }
+
+    fn render(&self, given: &Given, problems: &Problems) -> Response {
+        let mut page = self.asking.page(given, problems);
+        if self.kind == Kind::Silence {
+            // Only configuration files can name a silence.
+            page.fields.remove("name");
+        }
+        // In a rejected form, an empty time zone was submitted and means UTC.
+        if problems.is_empty() {
+            page.fields.default_to_local_zone("tz");
+        }
+        page.answer(&self.asking.wanted)
+    }
+
+    async fn save(self, mut given: Given) -> PageResult {
+        let mut problems = Problems::none();
+        if given.take("do").as_deref() == Some(FILL) {
+            return Ok(self.render(&given, &problems));
+        }
+        let request = self.request(given.clone(), &mut problems);
+        match submit(self.asking.ctx, problems, request, validate_create, create).await {
+            Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
+            Err(error) => Ok(self.render(&given, &in_form_wording(&of_fields(error)?))),
+        }
+    }
+
+    fn request(&self, mut given: Given, problems: &mut Problems) -> v1::CreateSilenceRequest {
+        let applies_to_all = given.one("scope") == "all";
+        if applies_to_all {
+            given.set_lines("monitor", Vec::new());
+            given.set_lines("labels", Vec::new());
+        }
+        let silence = self.asking.read(&given, problems);
+        let names = silence.monitors.iter().flat_map(|line| line.split(','));
+        let names = names.map(str::trim).filter(|name| !name.is_empty());
+        let matchers = v1::SilenceMatch {
+            monitors: names.map(str::to_owned).collect(),
+            labels: silence.labels,
+            severities: silence.severities,
+            channels: silence.channels,
+        };
+        // An empty form must not silence everything by accident.
+        if !applies_to_all && matchers == v1::SilenceMatch::default() && given.lines("labels").is_empty() {
+            let remedy = "enter a name or a label, or select “All monitors and heartbeats”";
+            problems.add("monitor", "nothing is selected", remedy);
+        }
+        let name = (self.kind == Kind::Maintenance).then(|| given.one("name").trim().to_owned());
+        if name.as_deref() == Some("") {
+            problems.add("name", "must not be empty", "enter a name");
+        }
+        request!(CreateSilenceRequest {
+            maintenance: name,
+            reason: silence.reason,
+            r#match: Some(matchers),
+            at: silence.at,
+            every: silence.every,
+            cron: silence.cron,
+            duration: silence.duration,
+            until: silence.until,
+            time_zone: silence.time_zone
+        })
+    }
+}
+
+fn in_form_wording(problems: &Problems) -> Problems {
+    let reword = |text: &str| {
+        let phrases = FORM_WORDING.iter();
+        phrases.fold(text.to_owned(), |text, (cli, form)| text.replace(cli, form))
+    };
+    let mut reworded = Problems::none();
+    for problem in problems.as_slice() {
+        reworded.add(&problem.field, reword(&problem.message), reword(&problem.remedy));
+    }
+    reworded
+}

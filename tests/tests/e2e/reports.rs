@@ -1,0 +1,180 @@
+//! The filters of the incident list, and the monthly uptime report with its CSV download.
+
+use http::Method;
+use serde_json::Value;
+use vigilmon_common::uptime::report::Month;
+use vigilmon_tests::background::{ask, get};
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Page, Visitor};
+use vigilmon_tests::wait;
+
+use crate::scene::SOON;
+
+/// Adds a heartbeat and returns its ping URL.
+fn add_heartbeat(cli: &Cli, name: &str, label: &str) -> String {
+    let added = cli.json(&["heartbeat", "add", name, "--every", "1h", "--label", label]);
+    added["ping_url"].as_str().unwrap().to_owned()
+}
+
+fn ping(url: &str, exit_code: u8) {
+    assert_eq!(get(&format!("{url}/{exit_code}")).unwrap().status, 200);
+}
+
+/// The text between each `start` and the next `end`.
+fn between<'a>(page: &'a Page, start: &str, end: &str) -> Vec<&'a str> {
+    let parts = page.body.split(start).skip(1);
+    parts.map(|rest| rest.split(end).next().unwrap()).collect()
+}
+
+fn next_page(page: &Page) -> Option<String> {
+    let (before, _) = page.body.rsplit_once("\" rel=\"next\"")?;
+    let (_, path) = before.rsplit_once('"')?;
+    Some(path.replace("&#38;", "&").replace("&amp;", "&"))
+}
+
+fn ids(incidents: &[Value]) -> Vec<&str> {
+    let mut ids: Vec<_> = incidents.iter().map(|it| it["id"].as_str().unwrap()).collect();
+    ids.sort_unstable();
+    ids
+}
+
+#[test]
+fn the_dashboard_and_the_cli_filter_incidents_alike() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, visitor) = (up.cli(), Visitor::operator(&up));
+    let backup = add_heartbeat(&cli, "backup", "team=db");
+    ping(&backup, 1);
+    ping(&backup, 0);
+    ping(&add_heartbeat(&cli, "import", "team=db"), 1);
+    ping(&add_heartbeat(&cli, "mailer", "team=web"), 1);
+    wait::until_a_command_says("the incidents exist", SOON, || {
+        cli.rows(&words("incident list")).len() == 3 && cli.rows(&words("incident list --open")).len() == 2
+    });
+    let mailer = cli.rows(&words("incident list --monitor mailer"));
+    cli.ok(&["incident", "ack", ids(&mailer)[0]]);
+    cli.ok(&words("heartbeat edit backup --label tier=1"));
+
+    for (query, flags, count) in [
+        ("monitor=+Backup+", "--monitor backup", 1),
+        ("label=team%3Ddb", "--label team=db", 2),
+        ("label=tier=1", "--label tier=1", 1),
+        ("label=team=db&state=open", "--label team=db --open", 1),
+        ("only=open", "--status open,acknowledged", 2),
+        ("state=unacknowledged", "--status open", 1),
+        ("state=Acknowledged", "--status acknowledged", 1),
+        ("state=resolved&period=24h", "--status resolved --since 24h", 1),
+        ("until=2020-01-01", "--until 2020-01-02", 0),
+        ("since=2999-01-01", "--since 2999-01-01", 2),
+    ] {
+        let page = visitor.get(&format!("/incidents?{query}")).expect(200);
+        let mut shown = between(&page, "<li id=\"i-", "\"");
+        shown.sort_unstable();
+        let listed = cli.rows(&words(&format!("incident list {flags}")));
+        assert_eq!(shown, ids(&listed), "{query}");
+        assert_eq!(shown.len(), count, "{query}");
+    }
+    let day = &mailer[0]["started_at"].as_str().unwrap()[..10];
+    let that_day = visitor.get(&format!("/incidents?since={day}&until={day}"));
+    that_day.shows(ids(&mailer)[0]);
+
+    let invalid = "/incidents?monitor=nope&label=team&state=odd&since=2026-02-30&since=%FF&behind=x";
+    let page = visitor.get(invalid).expect(200);
+    assert!(!page.body.contains("<li id=\"i-"), "{}", page.body);
+    page.shows("No monitor or heartbeat is named “nope”")
+        .shows("“team” is not a valid label")
+        .shows("“odd” is not a valid state")
+        .shows("type=\"text\" value=\"2026-02-30\" aria-invalid");
+    let reversed = visitor.get("/incidents?since=2026-03-02&until=2026-03-01");
+    reversed.expect(200).shows("The start is not before the end");
+}
+
+#[test]
+fn paging_keeps_the_filters() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, visitor) = (up.cli(), Visitor::operator(&up));
+    ping(&add_heartbeat(&cli, "other", "team=web"), 1);
+    let jobs: String = (0..101)
+        .map(|number| format!("  - {{name: job-{number}, every: 1h, labels: {{team: db}}}}\n"))
+        .collect();
+    let file = up.folder().join("jobs.yaml");
+    std::fs::write(&file, format!("heartbeats:\n{jobs}")).unwrap();
+    cli.ok(&["apply", "-f", file.to_str().unwrap()]);
+    let key = cli.json(&words("heartbeat key"));
+    for number in 0..51 {
+        ping(&up.url(&format!("/ping/s/{}/job-{number}", key["key"].as_str().unwrap())), 1);
+    }
+    wait::until_a_command_says("the incidents exist", SOON, || {
+        cli.rows(&words("incident list")).len() == 52
+    });
+
+    for (path, row, counts) in [
+        ("/incidents?label=team=db&period=7d", "<li id=\"i-", (50, 1)),
+        ("/reports/uptime?label=team=db", "<tr id=\"u-", (100, 1)),
+    ] {
+        let first = visitor.get(path);
+        let second = visitor.get(&next_page(&first).unwrap());
+        let rows = |page: &Page| page.body.matches(row).count();
+        assert_eq!((rows(&first), rows(&second)), counts, "{path}");
+        assert_eq!(next_page(&second), None);
+    }
+    let csv = visitor.get("/reports/uptime.csv?label=team=db&page=2");
+    assert_eq!(csv.body.lines().count(), 1 + 101);
+}
+
+#[test]
+fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, visitor) = (up.cli(), Visitor::operator(&up));
+    visitor.open("/reports").shows("No monitors or heartbeats yet");
+    add_heartbeat(&cli, "idle", "team=web");
+    ping(&add_heartbeat(&cli, "nightly", "team=db"), 1);
+    let incident = wait::until("the incident opens", SOON, || cli.rows(&words("incident list")).pop());
+    let month: Month = incident["started_at"].as_str().unwrap()[..7].parse().unwrap();
+    let report = |query: String| visitor.get(&format!("/reports/uptime?month={query}")).expect(200);
+
+    let page = report(month.to_string()).shows(&month.name()).shows("midnight UTC");
+    let rows = between(&page, "<tr id=\"u-", "</tr>");
+    assert!(rows[0].contains(">nightly<") && rows[0].contains("/incidents?monitor=nightly"), "{rows:?}");
+    assert!(!rows[1].contains("100%"), "{rows:?}");
+    for filter in ["q=IDL", "label=team=web"] {
+        let page = report(format!("{month}&{filter}")).shows(">idle<");
+        assert!(!page.body.contains(">nightly<"), "{filter}");
+    }
+    let earlier = month.previous().previous().previous().previous();
+    report(earlier.to_string()).shows("were added later");
+    report("2001-01".to_owned()).shows("kept for 400 days");
+    report("2999-01".to_owned()).shows("has not started yet");
+    report("2026-13".to_owned()).shows("“2026-13” is not a valid month");
+
+    let download = |month: &str| visitor.get(&format!("/reports/uptime.csv?month={month}"));
+    let printed = |month: &str| cli.ok(&["uptime", "--month", month, "-o", "csv"]);
+    let csv = download(&earlier.to_string()).expect(200);
+    assert_eq!(csv.body, printed(&earlier.to_string()));
+    let disposition = format!("attachment; filename=\"uptime-{earlier}.csv\"");
+    assert_eq!(csv.header("content-disposition"), Some(disposition.as_str()));
+    // In the current month, the end time and the durations advance between two requests.
+    let stable = |csv: &str| -> Vec<String> {
+        let cells = csv.lines().map(|line| line.split(',').collect::<Vec<_>>());
+        cells.map(|row| [row[0], row[1], row[7]].join(",")).collect()
+    };
+    let month = month.to_string();
+    assert_eq!(stable(&download(&month).body), stable(&printed(&month)));
+    download("2999-01").expect(422);
+    download("soon").expect(422);
+
+    // A month that is read from the history store is recalculated at most once a minute.
+    let (url, cookies) = (up.url(&format!("/reports/uptime?month={earlier}")), visitor.cookie_header());
+    let update = |tag: &str| {
+        let headers = [("cookie", cookies.as_str()), ("x-vigilmon-part", "1"), ("if-none-match", tag)];
+        ask(Method::GET, &url, &headers).unwrap()
+    };
+    let mut added = 0;
+    wait::until_true("a change does not invalidate the report", SOON, || {
+        let first = update("");
+        added += 1;
+        add_heartbeat(&cli, &format!("job-{added}"), &format!("number={added}"));
+        update(first.headers["etag"].to_str().unwrap()).status == 304
+    });
+}

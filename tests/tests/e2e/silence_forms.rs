@@ -1,0 +1,107 @@
+//! Creating, listing and ending silences and maintenance windows in the dashboard.
+
+use http::{HeaderMap, header};
+use serde_json::{Value, json};
+use vigilmon_tests::background;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
+
+fn start() -> (Up, Visitor) {
+    let up = Up::start(&Options::coordinator());
+    for name in ["backup", "import"] {
+        up.cli().ok(&["heartbeat", "add", name, "--every", "1h", "--label", "team=db"]);
+    }
+    let visitor = Visitor::operator(&up);
+    (up, visitor)
+}
+
+fn silences(up: &Up) -> Vec<Value> {
+    up.cli().rows(&["silence", "list"])
+}
+
+fn end_path(silence: &Value) -> String {
+    format!("/alerts/silences/{}/end", silence["id"].as_str().unwrap())
+}
+
+#[test]
+fn a_silence_is_created_listed_and_ended_from_its_banner() {
+    let (up, visitor) = start();
+    visitor.get("/new/silence?monitor=backup").shows("backup</textarea>");
+    let fields = [("monitor", " backup, import\r\n"), ("for", "2h"), ("reason", "<b>deploy")];
+    let created = visitor.post("/new/silence", &fields).expect(303);
+    let list = visitor.follow(created).shows("<h2>Active</h2>").shows("for backup, import");
+    assert!(!list.body.contains("<b>deploy"));
+    let silence = silences(&up).remove(0);
+    assert_eq!(silence["monitors"], json!(["backup", "import"]));
+    let end = end_path(&silence);
+    visitor.get("/heartbeats").shows(&end);
+
+    let link = up.cli().ok(&["sign-in", "--read-only"]);
+    let viewer = Visitor::new(&up);
+    viewer.post(link.trim(), &[]).expect(303);
+    for path in ["/heartbeats", "/alerts/silences"] {
+        let page = viewer.get(path).shows("deploy");
+        assert!(!page.body.contains(&end) && !page.body.contains("/new/silence"), "{path}");
+    }
+    viewer.post(&end, &[]).expect(403);
+    viewer.post("/new/silence", &fields).expect(403);
+
+    let mut headers = HeaderMap::new();
+    headers.insert(header::COOKIE, visitor.cookie_header().parse().unwrap());
+    headers.insert(header::ORIGIN, up.url("").parse().unwrap());
+    headers.insert(header::REFERER, up.url("/heartbeats?q=back").parse().unwrap());
+    let ended = background::post(&up.url(&end), &headers, b"").unwrap();
+    assert_eq!(ended.headers[header::LOCATION], "/heartbeats?q=back");
+    assert!(silences(&up).is_empty());
+    let again = visitor.post(&end, &[]).expect(303);
+    visitor.follow(again).shows("Recently ended");
+}
+
+#[test]
+fn maintenance_windows_are_scheduled_in_their_time_zone() {
+    let (up, visitor) = start();
+    let add = |fields: &[(&str, &str)]| {
+        let fields = [fields, &[("tz", "Europe/Berlin")]].concat();
+        visitor.post("/new/maintenance", &fields).expect(303)
+    };
+    // The clocks skip 02:30 on that night.
+    add(&[("name", "upgrade"), ("labels", "team=db"), ("at", "2099-03-29 02:30"), ("for", "1h")]);
+    add(&[("name", "nights"), ("labels", "team=typo"), ("at", "2099-01-01 22:00"), ("until", "07:00"), ("every", "daily")]);
+    add(&[("name", "always"), ("scope", "all"), ("monitor", "backup"), ("cron", "* * 1 1 *"), ("for", "1m")]);
+    let all = silences(&up);
+    assert_eq!(all[0]["next"][0]["starts_at"], "2099-03-29T00:30:00.000Z");
+    assert_eq!(all[2]["monitors"], json!([]));
+    visitor
+        .get("/alerts/silences")
+        .shows("<h2>Upcoming</h2>")
+        .shows("Matches backup, import.")
+        .shows("Clocks change in Europe/Berlin during this window. It lasts 2h.")
+        .shows("<h2>Recurring</h2>")
+        .shows("Daily at 22:00 until 07:00 (Europe/Berlin)")
+        .shows("Matches no existing monitor or heartbeat.");
+    let duplicate = [("name", "upgrade"), ("scope", "all"), ("for", "1h")];
+    visitor.post("/new/maintenance", &duplicate).expect(422).shows("already exists");
+    visitor.post(&end_path(&all[0]), &[]).expect(303);
+    assert_eq!(silences(&up).len(), 2);
+}
+
+#[test]
+fn a_rejected_form_lists_all_problems_without_cli_flags_and_keeps_the_input() {
+    let (up, visitor) = start();
+    type Case = (&'static [(&'static str, &'static str)], &'static [&'static str]);
+    let cases: [Case; 6] = [
+        (&[], &["nothing is selected", "enter a duration or an end time"]),
+        (&[("monitor", "nope"), ("for", "soon"), ("tz", "Mars/Base")], &["does not exist", "not a valid duration", "not a valid IANA"]),
+        (&[("scope", "all"), ("at", "2020-01-01 10:00"), ("for", "1h")], &["ends in the past"]),
+        (&[("labels", "team"), ("for", "1h"), ("until", "07:00")], &["use key=value", "cannot be combined with a duration"]),
+        (&[("scope", "all"), ("every", "daily"), ("for", "1h")], &["requires a start time"]),
+        (&[("scope", "all"), ("cron", "0 2 * * *"), ("at", "02:00"), ("for", "1h")], &["cannot be combined with a start time"]),
+    ];
+    for (fields, messages) in cases {
+        let fields = [fields, &[("reason", "typed text")]].concat();
+        let page = visitor.post("/new/silence", &fields).expect(422).shows("value=\"typed text\"");
+        assert!(!page.body.contains(" --"), "{}", page.body);
+        messages.iter().fold(page, |page, message| page.shows(message));
+    }
+    assert!(silences(&up).is_empty());
+}

@@ -1,0 +1,74 @@
+//! The incident filters, the uptime report and the silence forms in a browser.
+
+use vigilmon_tests::background::get;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::dashboard::{SOON, sign_in};
+use crate::heartbeats::fill;
+
+fn assert_accessible(browser: &Browser) {
+    for (width, dark) in [(390, true), (1280, false)] {
+        browser.show_as(width, dark);
+        let page = (browser.eval("location.href"), width);
+        assert_eq!(browser.accessibility_findings(), [""; 0], "{page:?}");
+        let overflows = browser.eval("document.documentElement.scrollWidth > innerWidth");
+        assert_eq!(overflows, false, "{page:?}");
+    }
+}
+
+fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
+    wait::until_true(&format!("{selector} shows {text}"), SOON, || browser.text(selector).contains(text));
+}
+
+#[test]
+fn an_outage_is_found_in_the_report_and_silenced() {
+    let up = Up::start(&Options::coordinator());
+    let name = "nightly-export-of-all-customer-records-to-the-data-warehouse";
+    let fail = |name: &str| {
+        let added = up.cli().json(&["heartbeat", "add", name, "--every", "1h"]);
+        let url = format!("{}/1", added["ping_url"].as_str().unwrap());
+        assert_eq!(get(&url).unwrap().status, 200);
+    };
+    fail(name);
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+
+    browser.open(&up.url("/reports/uptime"));
+    wait_for_text(&browser, ".report .affected", name);
+    assert_accessible(&browser);
+    browser.press(".report td a");
+    wait_for_text(&browser, ".incidents", name);
+    assert_accessible(&browser);
+
+    // Selecting a period replaces the dates of the report.
+    browser.press("#period option[value='7d']");
+    browser.press("#filters button");
+    wait::until_true("the URL has only the filters that are set", SOON, || {
+        browser.eval("location.search") == format!("?monitor={name}&period=7d")
+    });
+    fill(&browser, &[("label", "half=typed")]);
+    fail("other");
+    wait_for_text(&browser, "h1", "2 open incidents");
+    assert_eq!(browser.eval("document.getElementById('label').value"), "half=typed");
+    assert!(!browser.text(".incidents").contains("other"));
+
+    browser.open(&up.url(&format!("/new/silence?monitor={name}")));
+    let zone = browser.eval("Intl.DateTimeFormat().resolvedOptions().timeZone");
+    assert_eq!(browser.eval("document.getElementById('tz').value"), zone);
+    assert_accessible(&browser);
+    fill(&browser, &[("for", "2h"), ("reason", "migration")]);
+    browser.press(".kinds a[data-takes-along]");
+    wait_for_text(&browser, "h1", "New maintenance window");
+    fill(&browser, &[("name", "warehouse")]);
+    browser.press("#form button.main");
+    wait_for_text(&browser, ".silence-list", "migration");
+    assert_accessible(&browser);
+
+    browser.open(&up.url("/heartbeats?q=nightly"));
+    browser.press(".silences button");
+    wait::until_true("the banner is gone", SOON, || browser.text(".silences").is_empty());
+    assert_eq!(browser.eval("location.search"), "?q=nightly");
+    assert_eq!(browser.errors(), [""; 0]);
+}
