@@ -60,14 +60,22 @@ pub(crate) async fn report(
 ) -> Result<Vec<ReportRow>> {
     if month > Month::containing(ctx.now()) {
         let message = format!("{month} is in the future");
-        return Err(error::invalid_field("month", &message, "specify an earlier month"));
+        return Err(error::invalid_field(
+            "month",
+            &message,
+            "specify an earlier month",
+        ));
     }
     let (mut watched, mut heartbeats) = (Vec::new(), HashSet::new());
     {
         let directory = ctx.directory();
         let mut add = |one: unheard::Watched<'_>, created_at| {
             if matches(&one) {
-                watched.push(Watched { id: one.id, name: one.name.clone(), created_at });
+                watched.push(Watched {
+                    id: one.id,
+                    name: one.name.clone(),
+                    created_at,
+                });
             }
         };
         for monitor in directory.monitors() {
@@ -80,13 +88,16 @@ pub(crate) async fn report(
     }
     watched.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
     let uptimes = ctx.uptime(&watched, month.span()).await?;
-    let rows = watched.into_iter().zip(uptimes).map(|(one, uptime)| ReportRow {
-        is_heartbeat: heartbeats.contains(&one.id),
-        id: one.id,
-        name: one.name,
-        created_at: one.created_at,
-        uptime,
-    });
+    let rows = watched
+        .into_iter()
+        .zip(uptimes)
+        .map(|(one, uptime)| ReportRow {
+            is_heartbeat: heartbeats.contains(&one.id),
+            id: one.id,
+            name: one.name,
+            created_at: one.created_at,
+            uptime,
+        });
     Ok(rows.collect())
 }
 

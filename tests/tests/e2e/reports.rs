@@ -35,7 +35,10 @@ fn next_page(page: &Page) -> Option<String> {
 }
 
 fn ids(incidents: &[Value]) -> Vec<&str> {
-    let mut ids: Vec<_> = incidents.iter().map(|it| it["id"].as_str().unwrap()).collect();
+    let mut ids: Vec<_> = incidents
+        .iter()
+        .map(|it| it["id"].as_str().unwrap())
+        .collect();
     ids.sort_unstable();
     ids
 }
@@ -50,7 +53,8 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     ping(&add_heartbeat(&cli, "import", "team=db"), 1);
     ping(&add_heartbeat(&cli, "mailer", "team=web"), 1);
     wait::until_a_command_says("the incidents exist", SOON, || {
-        cli.rows(&words("incident list")).len() == 3 && cli.rows(&words("incident list --open")).len() == 2
+        cli.rows(&words("incident list")).len() == 3
+            && cli.rows(&words("incident list --open")).len() == 2
     });
     let mailer = cli.rows(&words("incident list --monitor mailer"));
     cli.ok(&["incident", "ack", ids(&mailer)[0]]);
@@ -64,7 +68,11 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
         ("only=open", "--status open,acknowledged", 2),
         ("state=unacknowledged", "--status open", 1),
         ("state=Acknowledged", "--status acknowledged", 1),
-        ("state=resolved&period=24h", "--status resolved --since 24h", 1),
+        (
+            "state=resolved&period=24h",
+            "--status resolved --since 24h",
+            1,
+        ),
         ("until=2020-01-01", "--until 2020-01-02", 0),
         ("since=2999-01-01", "--since 2999-01-01", 2),
     ] {
@@ -79,7 +87,8 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     let that_day = visitor.get(&format!("/incidents?since={day}&until={day}"));
     that_day.shows(ids(&mailer)[0]);
 
-    let invalid = "/incidents?monitor=nope&label=team&state=odd&since=2026-02-30&since=%FF&behind=x";
+    let invalid =
+        "/incidents?monitor=nope&label=team&state=odd&since=2026-02-30&since=%FF&behind=x";
     let page = visitor.get(invalid).expect(200);
     assert!(!page.body.contains("<li id=\"i-"), "{}", page.body);
     page.shows("No monitor or heartbeat is named “nope”")
@@ -87,7 +96,9 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
         .shows("“odd” is not a valid state")
         .shows("type=\"text\" value=\"2026-02-30\" aria-invalid");
     let reversed = visitor.get("/incidents?since=2026-03-02&until=2026-03-01");
-    reversed.expect(200).shows("The start is not before the end");
+    reversed
+        .expect(200)
+        .shows("The start is not before the end");
 }
 
 #[test]
@@ -103,7 +114,13 @@ fn paging_keeps_the_filters() {
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     let key = cli.json(&words("heartbeat key"));
     for number in 0..51 {
-        ping(&up.url(&format!("/ping/s/{}/job-{number}", key["key"].as_str().unwrap())), 1);
+        ping(
+            &up.url(&format!(
+                "/ping/s/{}/job-{number}",
+                key["key"].as_str().unwrap()
+            )),
+            1,
+        );
     }
     wait::until_a_command_says("the incidents exist", SOON, || {
         cli.rows(&words("incident list")).len() == 52
@@ -127,16 +144,31 @@ fn paging_keeps_the_filters() {
 fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     let up = Up::start(&Options::coordinator());
     let (cli, visitor) = (up.cli(), Visitor::operator(&up));
-    visitor.open("/reports").shows("No monitors or heartbeats yet");
+    visitor
+        .open("/reports")
+        .shows("No monitors or heartbeats yet");
     add_heartbeat(&cli, "idle", "team=web");
     ping(&add_heartbeat(&cli, "nightly", "team=db"), 1);
-    let incident = wait::until("the incident opens", SOON, || cli.rows(&words("incident list")).pop());
-    let month: Month = incident["started_at"].as_str().unwrap()[..7].parse().unwrap();
-    let report = |query: String| visitor.get(&format!("/reports/uptime?month={query}")).expect(200);
+    let incident = wait::until("the incident opens", SOON, || {
+        cli.rows(&words("incident list")).pop()
+    });
+    let month: Month = incident["started_at"].as_str().unwrap()[..7]
+        .parse()
+        .unwrap();
+    let report = |query: String| {
+        visitor
+            .get(&format!("/reports/uptime?month={query}"))
+            .expect(200)
+    };
 
-    let page = report(month.to_string()).shows(&month.name()).shows("midnight UTC");
+    let page = report(month.to_string())
+        .shows(&month.name())
+        .shows("midnight UTC");
     let rows = between(&page, "<tr id=\"u-", "</tr>");
-    assert!(rows[0].contains(">nightly<") && rows[0].contains("/incidents?monitor=nightly"), "{rows:?}");
+    assert!(
+        rows[0].contains(">nightly<") && rows[0].contains("/incidents?monitor=nightly"),
+        "{rows:?}"
+    );
     assert!(!rows[1].contains("100%"), "{rows:?}");
     for filter in ["q=IDL", "label=team=web"] {
         let page = report(format!("{month}&{filter}")).shows(">idle<");
@@ -153,11 +185,16 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     let csv = download(&earlier.to_string()).expect(200);
     assert_eq!(csv.body, printed(&earlier.to_string()));
     let disposition = format!("attachment; filename=\"uptime-{earlier}.csv\"");
-    assert_eq!(csv.header("content-disposition"), Some(disposition.as_str()));
+    assert_eq!(
+        csv.header("content-disposition"),
+        Some(disposition.as_str())
+    );
     // In the current month, the end time and the durations advance between two requests.
     let stable = |csv: &str| -> Vec<String> {
         let cells = csv.lines().map(|line| line.split(',').collect::<Vec<_>>());
-        cells.map(|row| [row[0], row[1], row[7]].join(",")).collect()
+        cells
+            .map(|row| [row[0], row[1], row[7]].join(","))
+            .collect()
     };
     let month = month.to_string();
     assert_eq!(stable(&download(&month).body), stable(&printed(&month)));
@@ -165,9 +202,16 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     download("soon").expect(422);
 
     // A month that is read from the history store is recalculated at most once a minute.
-    let (url, cookies) = (up.url(&format!("/reports/uptime?month={earlier}")), visitor.cookie_header());
+    let (url, cookies) = (
+        up.url(&format!("/reports/uptime?month={earlier}")),
+        visitor.cookie_header(),
+    );
     let update = |tag: &str| {
-        let headers = [("cookie", cookies.as_str()), ("x-vigilmon-part", "1"), ("if-none-match", tag)];
+        let headers = [
+            ("cookie", cookies.as_str()),
+            ("x-vigilmon-part", "1"),
+            ("if-none-match", tag),
+        ];
         ask(Method::GET, &url, &headers).unwrap()
     };
     let mut added = 0;

@@ -9,7 +9,15 @@ use vigilmon_tests::visitor::Visitor;
 fn start() -> (Up, Visitor) {
     let up = Up::start(&Options::coordinator());
     for name in ["backup", "import"] {
-        up.cli().ok(&["heartbeat", "add", name, "--every", "1h", "--label", "team=db"]);
+        up.cli().ok(&[
+            "heartbeat",
+            "add",
+            name,
+            "--every",
+            "1h",
+            "--label",
+            "team=db",
+        ]);
     }
     let visitor = Visitor::operator(&up);
     (up, visitor)
@@ -26,10 +34,19 @@ fn end_path(silence: &Value) -> String {
 #[test]
 fn a_silence_is_created_listed_and_ended_from_its_banner() {
     let (up, visitor) = start();
-    visitor.get("/new/silence?monitor=backup").shows("backup</textarea>");
-    let fields = [("monitor", " backup, import\r\n"), ("for", "2h"), ("reason", "<b>deploy")];
+    visitor
+        .get("/new/silence?monitor=backup")
+        .shows("backup</textarea>");
+    let fields = [
+        ("monitor", " backup, import\r\n"),
+        ("for", "2h"),
+        ("reason", "<b>deploy"),
+    ];
     let created = visitor.post("/new/silence", &fields).expect(303);
-    let list = visitor.follow(created).shows("<h2>Active</h2>").shows("for backup, import");
+    let list = visitor
+        .follow(created)
+        .shows("<h2>Active</h2>")
+        .shows("for backup, import");
     assert!(!list.body.contains("<b>deploy"));
     let silence = silences(&up).remove(0);
     assert_eq!(silence["monitors"], json!(["backup", "import"]));
@@ -41,7 +58,10 @@ fn a_silence_is_created_listed_and_ended_from_its_banner() {
     viewer.post(link.trim(), &[]).expect(303);
     for path in ["/heartbeats", "/alerts/silences"] {
         let page = viewer.get(path).shows("deploy");
-        assert!(!page.body.contains(&end) && !page.body.contains("/new/silence"), "{path}");
+        assert!(
+            !page.body.contains(&end) && !page.body.contains("/new/silence"),
+            "{path}"
+        );
     }
     viewer.post(&end, &[]).expect(403);
     viewer.post("/new/silence", &fields).expect(403);
@@ -49,7 +69,10 @@ fn a_silence_is_created_listed_and_ended_from_its_banner() {
     let mut headers = HeaderMap::new();
     headers.insert(header::COOKIE, visitor.cookie_header().parse().unwrap());
     headers.insert(header::ORIGIN, up.url("").parse().unwrap());
-    headers.insert(header::REFERER, up.url("/heartbeats?q=back").parse().unwrap());
+    headers.insert(
+        header::REFERER,
+        up.url("/heartbeats?q=back").parse().unwrap(),
+    );
     let ended = background::post(&up.url(&end), &headers, b"").unwrap();
     assert_eq!(ended.headers[header::LOCATION], "/heartbeats?q=back");
     assert!(silences(&up).is_empty());
@@ -65,9 +88,26 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
         visitor.post("/new/maintenance", &fields).expect(303)
     };
     // The clocks skip 02:30 on that night.
-    add(&[("name", "upgrade"), ("labels", "team=db"), ("at", "2099-03-29 02:30"), ("for", "1h")]);
-    add(&[("name", "nights"), ("labels", "team=typo"), ("at", "2099-01-01 22:00"), ("until", "07:00"), ("every", "daily")]);
-    add(&[("name", "always"), ("scope", "all"), ("monitor", "backup"), ("cron", "* * 1 1 *"), ("for", "1m")]);
+    add(&[
+        ("name", "upgrade"),
+        ("labels", "team=db"),
+        ("at", "2099-03-29 02:30"),
+        ("for", "1h"),
+    ]);
+    add(&[
+        ("name", "nights"),
+        ("labels", "team=typo"),
+        ("at", "2099-01-01 22:00"),
+        ("until", "07:00"),
+        ("every", "daily"),
+    ]);
+    add(&[
+        ("name", "always"),
+        ("scope", "all"),
+        ("monitor", "backup"),
+        ("cron", "* * 1 1 *"),
+        ("for", "1m"),
+    ]);
     let all = silences(&up);
     assert_eq!(all[0]["next"][0]["starts_at"], "2099-03-29T00:30:00.000Z");
     assert_eq!(all[2]["monitors"], json!([]));
@@ -80,7 +120,10 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
         .shows("Daily at 22:00 until 07:00 (Europe/Berlin)")
         .shows("Matches no existing monitor or heartbeat.");
     let duplicate = [("name", "upgrade"), ("scope", "all"), ("for", "1h")];
-    visitor.post("/new/maintenance", &duplicate).expect(422).shows("already exists");
+    visitor
+        .post("/new/maintenance", &duplicate)
+        .expect(422)
+        .shows("already exists");
     visitor.post(&end_path(&all[0]), &[]).expect(303);
     assert_eq!(silences(&up).len(), 2);
 }
@@ -88,20 +131,51 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
 #[test]
 fn a_rejected_form_lists_all_problems_without_cli_flags_and_keeps_the_input() {
     let (up, visitor) = start();
-    type Case = (&'static [(&'static str, &'static str)], &'static [&'static str]);
+    type Case = (
+        &'static [(&'static str, &'static str)],
+        &'static [&'static str],
+    );
     let cases: [Case; 6] = [
-        (&[], &["nothing is selected", "enter a duration or an end time"]),
-        (&[("monitor", "nope"), ("for", "soon"), ("tz", "Mars/Base")], &["does not exist", "not a valid duration", "not a valid IANA"]),
-        (&[("scope", "all"), ("at", "2020-01-01 10:00"), ("for", "1h")], &["ends in the past"]),
-        (&[("labels", "team"), ("for", "1h"), ("until", "07:00")], &["use key=value", "cannot be combined with a duration"]),
-        (&[("scope", "all"), ("every", "daily"), ("for", "1h")], &["requires a start time"]),
-        (&[("scope", "all"), ("cron", "0 2 * * *"), ("at", "02:00"), ("for", "1h")], &["cannot be combined with a start time"]),
+        (
+            &[],
+            &["nothing is selected", "enter a duration or an end time"],
+        ),
+        (
+            &[("monitor", "nope"), ("for", "soon"), ("tz", "Mars/Base")],
+            &["does not exist", "not a valid duration", "not a valid IANA"],
+        ),
+        (
+            &[("scope", "all"), ("at", "2020-01-01 10:00"), ("for", "1h")],
+            &["ends in the past"],
+        ),
+        (
+            &[("labels", "team"), ("for", "1h"), ("until", "07:00")],
+            &["use key=value", "cannot be combined with a duration"],
+        ),
+        (
+            &[("scope", "all"), ("every", "daily"), ("for", "1h")],
+            &["requires a start time"],
+        ),
+        (
+            &[
+                ("scope", "all"),
+                ("cron", "0 2 * * *"),
+                ("at", "02:00"),
+                ("for", "1h"),
+            ],
+            &["cannot be combined with a start time"],
+        ),
     ];
     for (fields, messages) in cases {
         let fields = [fields, &[("reason", "typed text")]].concat();
-        let page = visitor.post("/new/silence", &fields).expect(422).shows("value=\"typed text\"");
+        let page = visitor
+            .post("/new/silence", &fields)
+            .expect(422)
+            .shows("value=\"typed text\"");
         assert!(!page.body.contains(" --"), "{}", page.body);
-        messages.iter().fold(page, |page, message| page.shows(message));
+        messages
+            .iter()
+            .fold(page, |page, message| page.shows(message));
     }
     assert!(silences(&up).is_empty());
 }

@@ -19,7 +19,9 @@ fn assert_accessible(browser: &Browser) {
 }
 
 fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
-    wait::until_true(&format!("{selector} shows {text}"), SOON, || browser.text(selector).contains(text));
+    wait::until_true(&format!("{selector} shows {text}"), SOON, || {
+        browser.text(selector).contains(text)
+    });
 }
 
 #[test]
@@ -51,7 +53,10 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     fill(&browser, &[("label", "half=typed")]);
     fail("other");
     wait_for_text(&browser, "h1", "2 open incidents");
-    assert_eq!(browser.eval("document.getElementById('label').value"), "half=typed");
+    assert_eq!(
+        browser.eval("document.getElementById('label').value"),
+        "half=typed"
+    );
     assert!(!browser.text(".incidents").contains("other"));
 
     browser.open(&up.url(&format!("/new/silence?monitor={name}")));
@@ -68,7 +73,9 @@ fn an_outage_is_found_in_the_report_and_silenced() {
 
     browser.open(&up.url("/heartbeats?q=nightly"));
     browser.press(".silences button");
-    wait::until_true("the banner is gone", SOON, || browser.text(".silences").is_empty());
+    wait::until_true("the banner is gone", SOON, || {
+        browser.text(".silences").is_empty()
+    });
     assert_eq!(browser.eval("location.search"), "?q=nightly");
     assert_eq!(browser.errors(), [""; 0]);
 }

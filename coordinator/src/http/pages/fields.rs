@@ -551,7 +551,9 @@ impl Way {
         let of_channels = look.is_some_and(|look| look.values == Values::Channels);
         match &key.value {
             ValueType::Text(_) if of_channels => Self::One,
-            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Choices) => Self::One,
+            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Choices) => {
+                Self::One
+            }
             ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Multiline) => {
                 Self::Area
             }

@@ -9,8 +9,8 @@ use axum::extract::State;
 use vigilmon_common::incident::{Incident, IncidentFilter, Scope, Subject};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
-use vigilmon_common::uptime::LATELY;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
 use super::format::{When, lasting};
@@ -121,7 +121,10 @@ pub(super) async fn page(
     let (mut found, mut open, mut open_count) = (Vec::new(), Vec::new(), None);
     if let Some(filter) = filter {
         found = ctx.find_incidents(&filter, place, PAGE + 1).await?;
-        let any_state = IncidentFilter { statuses: Vec::new(), ..filter.clone() };
+        let any_state = IncidentFilter {
+            statuses: Vec::new(),
+            ..filter.clone()
+        };
         open = ctx.incidents(true);
         open.retain(|one| any_state.matches(one));
         open_count = Some(open.len());
@@ -136,11 +139,14 @@ pub(super) async fn page(
         count: open_count.filter(|_| state == "open"),
     });
     let chips: Vec<Chip> = chips.collect();
-    let periods = LATELY.iter().zip(PERIOD_NAMES).map(|(&(value, _), name)| Period {
-        value,
-        name,
-        is_selected: view.period == value,
-    });
+    let periods = LATELY
+        .iter()
+        .zip(PERIOD_NAMES)
+        .map(|(&(value, _), name)| Period {
+            value,
+            name,
+            is_selected: view.period == value,
+        });
     let page = {
         let directory = ctx.resources();
         let shown = open_first(&open, found.get(..PAGE).unwrap_or(&found));
@@ -162,7 +168,11 @@ pub(super) async fn page(
 }
 
 /// The filter of a view. `None` if it is invalid, with the reasons in `problems`.
-async fn validate(ctx: &Viewer, view: &View, problems: &mut Problems) -> api::Result<Option<IncidentFilter>> {
+async fn validate(
+    ctx: &Viewer,
+    view: &View,
+    problems: &mut Problems,
+) -> api::Result<Option<IncidentFilter>> {
     let request = view.request(ctx.now(), problems);
     match api::incident::filter(ctx, &request).await {
         Ok(filter) => return Ok(problems.is_empty().then_some(filter)),

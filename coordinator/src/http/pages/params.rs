@@ -55,7 +55,9 @@ pub(super) fn parse_labels(text: &str, problems: &mut Problems) -> BTreeMap<Stri
     }
     let mut labels = BTreeMap::new();
     for pair in &pairs {
-        let trimmed = pair.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
+        let trimmed = pair
+            .split_once('=')
+            .map(|(key, value)| (key.trim(), value.trim()));
         let Some((key, value)) = trimmed.filter(|(key, _)| !key.is_empty()) else {
             let message = format!("“{}” is not a valid label", pair.trim());
             problems.add("label", message, "use key=value, such as team=web");
@@ -73,7 +75,9 @@ pub(super) fn parse_labels(text: &str, problems: &mut Problems) -> BTreeMap<Stri
 /// `path` with those parameters that are not empty.
 pub(super) fn link(path: &str, params: &[(&str, &str)]) -> String {
     let params = params.iter().filter(|(_, value)| !value.is_empty());
-    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(params).finish();
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(params)
+        .finish();
     match query.as_str() {
         "" => path.to_owned(),
         query => format!("{path}?{query}"),
@@ -84,7 +88,10 @@ pub(super) fn link(path: &str, params: &[(&str, &str)]) -> String {
 /// differs in case.
 pub(super) fn watched_name(ctx: &Viewer, reference: &str) -> Option<String> {
     let monitor = ctx.monitor(reference).map(|one| one.spec.name.to_string());
-    let heartbeat = |_| ctx.heartbeat(reference).map(|one| one.spec.name.to_string());
+    let heartbeat = |_| {
+        ctx.heartbeat(reference)
+            .map(|one| one.spec.name.to_string())
+    };
     monitor.or_else(heartbeat).ok().or_else(|| {
         let (directory, folded) = (ctx.resources(), reference.to_lowercase());
         watched_names(&directory).find(|name| name.to_lowercase() == folded)
@@ -104,7 +111,9 @@ pub(super) fn suggested_labels(directory: &Resources) -> Vec<String> {
             first.pop_last();
         }
     }
-    let texts = first.into_iter().map(|(key, value)| format!("{key}={value}"));
+    let texts = first
+        .into_iter()
+        .map(|(key, value)| format!("{key}={value}"));
     texts.collect()
 }
 
@@ -114,7 +123,9 @@ pub(super) struct FilterErrors(pub(super) Problems);
 impl FilterErrors {
     pub(super) fn messages(&self) -> Vec<String> {
         let problems = self.0.as_slice().iter();
-        problems.map(|one| sentences(&one.message, &one.remedy)).collect()
+        problems
+            .map(|one| sentences(&one.message, &one.remedy))
+            .collect()
     }
 
     /// The attributes that mark an input as invalid, if it is.
@@ -143,7 +154,11 @@ impl Pager {
     /// Selects the page that `params` specifies, or the nearest one. `path` links to a page number.
     pub(super) fn new(params: &Params, found: usize, path: impl Fn(&str) -> String) -> Self {
         let pages = found.div_ceil(Self::SIZE).max(1);
-        let page = params.one("page").parse::<usize>().unwrap_or(1).clamp(1, pages);
+        let page = params
+            .one("page")
+            .parse::<usize>()
+            .unwrap_or(1)
+            .clamp(1, pages);
         Self {
             found,
             first: (page - 1) * Self::SIZE + 1,
@@ -166,7 +181,10 @@ mod tests {
     fn labels_are_separated_by_commas_that_precede_a_key() {
         let mut problems = Problems::none();
         let labels = parse_labels(" team = web, zones=a,b ,", &mut problems);
-        let pairs: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let pairs: Vec<_> = labels
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect();
         assert_eq!(pairs, ["team=web", "zones=a,b"]);
         assert!(problems.is_empty());
         for invalid in ["team", "=web", "team=a, team=b"] {

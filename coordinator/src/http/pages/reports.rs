@@ -120,7 +120,11 @@ struct Row {
 impl Row {
     fn of(row: &ReportRow, view: &View) -> Self {
         let (uptime, name) = (&row.uptime, row.name.to_string());
-        let list = if row.is_heartbeat { "heartbeats" } else { "monitors" };
+        let list = if row.is_heartbeat {
+            "heartbeats"
+        } else {
+            "monitors"
+        };
         let note = if row.created_at >= view.month.span().to {
             "Added after this month".to_owned()
         } else if uptime.uptime().is_none() {
@@ -161,7 +165,10 @@ impl Summary {
     fn of(rows: &[ReportRow]) -> Self {
         let totals = Totals::of(rows.iter().map(|row| &row.uptime));
         let heartbeats = rows.iter().filter(|row| row.is_heartbeat).count();
-        let counts = [(rows.len() - heartbeats, "monitor"), (heartbeats, "heartbeat")];
+        let counts = [
+            (rows.len() - heartbeats, "monitor"),
+            (heartbeats, "heartbeat"),
+        ];
         let counts = counts.into_iter().filter(|(count, _)| *count > 0);
         let subjects: Vec<String> = counts.map(|(count, noun)| counted(count, noun)).collect();
         Self {
@@ -212,11 +219,25 @@ pub(super) async fn redirect(_: Viewer) -> Response {
     see_other(PATH)
 }
 
-pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted, params: Params) -> PageResult {
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: Wanted,
+    params: Params,
+) -> PageResult {
     let now = ctx.now();
     let view = View::read(&params, now);
-    let (month, current, oldest) = (view.month, Month::containing(now), Month::containing(now - RETENTION));
-    let frame = Frame::new(&pages, &ctx, "reports", &format!("Uptime in {}", month.name()));
+    let (month, current, oldest) = (
+        view.month,
+        Month::containing(now),
+        Month::containing(now - RETENTION),
+    );
+    let frame = Frame::new(
+        &pages,
+        &ctx,
+        "reports",
+        &format!("Uptime in {}", month.name()),
+    );
     let (existing, labels) = {
         let directory = ctx.resources();
         let existing = directory.monitors().count() + directory.heartbeats().count();
@@ -228,7 +249,10 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         let path = view.link(PATH, month, params.one("page"));
         format!("{path} {}", now.floor(MARK_EVERY))
     });
-    if let Some(response) = version.as_deref().and_then(|it| wanted.unchanged(&frame, it)) {
+    if let Some(response) = version
+        .as_deref()
+        .and_then(|it| wanted.unchanged(&frame, it))
+    {
         return Ok(response);
     }
 
@@ -263,7 +287,11 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         is_partly_expired: month == oldest,
         empty,
         summary: Summary::of(&rows),
-        rows: pager.select(&rows).iter().map(|row| Row::of(row, &view)).collect(),
+        rows: pager
+            .select(&rows)
+            .iter()
+            .map(|row| Row::of(row, &view))
+            .collect(),
         pager,
         view,
     };
@@ -282,7 +310,10 @@ pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
     let uptimes: Vec<_> = rows.iter().map(to_wire).collect();
     let headers = [
         (CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
-        (CONTENT_DISPOSITION, format!("attachment; filename=\"uptime-{}.csv\"", view.month)),
+        (
+            CONTENT_DISPOSITION,
+            format!("attachment; filename=\"uptime-{}.csv\"", view.month),
+        ),
     ];
     Ok((headers, uptimes_to_csv(&uptimes)).into_response())
 }

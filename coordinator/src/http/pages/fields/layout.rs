@@ -114,7 +114,10 @@ impl Look {
     }
 
     /// The value and label of each option of a select element.
-    pub(crate) const fn choices(mut self, choices: &'static [(&'static str, &'static str)]) -> Self {
+    pub(crate) const fn choices(
+        mut self,
+        choices: &'static [(&'static str, &'static str)],
+    ) -> Self {
         self.values = Values::Choices;
         self.called(choices)
     }

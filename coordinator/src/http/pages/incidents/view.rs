@@ -90,9 +90,19 @@ impl View {
 
     /// A date input would discard any other text, such as a time or a typo.
     pub(super) fn input_type(&self, field: &str) -> &'static str {
-        let text = if field == "since" { &self.since } else { &self.until };
-        let is_date = text.parse::<Date>().is_ok_and(|date| date.to_string() == *text);
-        if text.is_empty() || is_date { "date" } else { "text" }
+        let text = if field == "since" {
+            &self.since
+        } else {
+            &self.until
+        };
+        let is_date = text
+            .parse::<Date>()
+            .is_ok_and(|date| date.to_string() == *text);
+        if text.is_empty() || is_date {
+            "date"
+        } else {
+            "text"
+        }
     }
 
     /// The API request with the filters that are valid.
@@ -113,7 +123,12 @@ impl View {
     }
 }
 
-fn choose<T: Copy>(field: &str, text: &str, choices: &[(&str, T)], problems: &mut Problems) -> Option<T> {
+fn choose<T: Copy>(
+    field: &str,
+    text: &str,
+    choices: &[(&str, T)],
+    problems: &mut Problems,
+) -> Option<T> {
     let chosen = choices.iter().find(|(word, _)| *word == text);
     if chosen.is_none() && !text.is_empty() {
         let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
@@ -125,7 +140,12 @@ fn choose<T: Copy>(field: &str, text: &str, choices: &[(&str, T)], problems: &mu
 
 /// Parses a date or time, in UTC unless it has an offset. A date alone means `time_of_day` after its
 /// midnight.
-fn parse_time(field: &str, text: &str, time_of_day: Duration, problems: &mut Problems) -> Option<Time> {
+fn parse_time(
+    field: &str,
+    text: &str,
+    time_of_day: Duration,
+    problems: &mut Problems,
+) -> Option<Time> {
     if text.is_empty() {
         return None;
     }
@@ -135,13 +155,21 @@ fn parse_time(field: &str, text: &str, time_of_day: Duration, problems: &mut Pro
         TimeInput::Civil(civil) => {
             let at = TimeZone::UTC.to_timestamp(civil);
             let at = time(at.map_err(|_| InvalidTimeInput::Range)?);
-            Ok(if text.contains(':') { at } else { at + time_of_day })
+            Ok(if text.contains(':') {
+                at
+            } else {
+                at + time_of_day
+            })
         }
         TimeInput::TimeOfDay(_) => Err(InvalidTimeInput::Format),
     });
     if parsed.is_err() {
         let message = format!("“{text}” is not a valid date");
-        problems.add(field, message, "use the format YYYY-MM-DD, such as 2026-11-01");
+        problems.add(
+            field,
+            message,
+            "use the format YYYY-MM-DD, such as 2026-11-01",
+        );
     }
     parsed.ok()
 }

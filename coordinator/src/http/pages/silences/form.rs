@@ -54,10 +54,16 @@ static LAYOUT: Layout = Layout {
 
 /// The API's errors refer to CLI flags. Longer phrases precede the flags that they contain.
 const FORM_WORDING: [(&str, &str); 9] = [
-    ("specify --for 2h or --until 07:00", "enter a duration or an end time"),
+    (
+        "specify --for 2h or --until 07:00",
+        "enter a duration or an end time",
+    ),
     ("add --at, such as --at 22:00", "enter one, such as 22:00"),
     ("add it first, or remove the matcher", "check the spelling"),
-    ("ends before it starts", "ends in the past or before it starts"),
+    (
+        "ends before it starts",
+        "ends in the past or before it starts",
+    ),
     ("--at and --tz", "the start time and the time zone"),
     ("--at", "a start time"),
     ("--every", "Repeat"),
@@ -77,24 +83,47 @@ impl Kind {
             Self::Silence => Link::to("/new/silence", "Silence"),
             Self::Maintenance => Link::to("/new/maintenance", "Maintenance window"),
         };
-        Link { here: self == current, ..link }
+        Link {
+            here: self == current,
+            ..link
+        }
     }
 }
 
-pub(crate) async fn new_silence(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, params: Params) -> Response {
+pub(crate) async fn new_silence(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: Wanted,
+    params: Params,
+) -> Response {
     SilenceForm::new(&pages, &ctx, wanted, Kind::Silence).begin(&params)
 }
 
-pub(crate) async fn new_maintenance(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, params: Params) -> Response {
+pub(crate) async fn new_maintenance(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: Wanted,
+    params: Params,
+) -> Response {
     SilenceForm::new(&pages, &ctx, wanted, Kind::Maintenance).begin(&params)
 }
 
-pub(crate) async fn add_silence(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, Posted(sent): Sent) -> PageResult {
+pub(crate) async fn add_silence(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: Wanted,
+    Posted(sent): Sent,
+) -> PageResult {
     let form = SilenceForm::new(&pages, &ctx, wanted, Kind::Silence);
     form.save(Given::sent(sent)).await
 }
 
-pub(crate) async fn add_maintenance(State(pages): State<Pages>, ctx: Editor, wanted: Wanted, Posted(sent): Sent) -> PageResult {
+pub(crate) async fn add_maintenance(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: Wanted,
+    Posted(sent): Sent,
+) -> PageResult {
     let form = SilenceForm::new(&pages, &ctx, wanted, Kind::Maintenance);
     form.save(Given::sent(sent)).await
 }
@@ -119,7 +148,11 @@ impl<'a> SilenceForm<'a> {
             can_try: false,
             // Silences cannot be edited.
             load: |_, reference| Err(not_found(Object::Silence, reference)),
-            form: Form { table, kind: "", layout: &LAYOUT },
+            form: Form {
+                table,
+                kind: "",
+                layout: &LAYOUT,
+            },
             about: About::New {
                 heading,
                 form: kind.link(kind).path,
@@ -132,7 +165,9 @@ impl<'a> SilenceForm<'a> {
 
     /// The form with the monitors and labels that the URL specifies.
     fn begin(&self, params: &Params) -> Response {
-        let name = |reference: &str| watched_name(self.asking.ctx, reference).unwrap_or_else(|| reference.to_owned());
+        let name = |reference: &str| {
+            watched_name(self.asking.ctx, reference).unwrap_or_else(|| reference.to_owned())
+        };
         let mut given = Given::default();
         given.set_lines("monitor", params.all("monitor").map(name).collect());
         given.set_lines("labels", params.all("label").map(str::to_owned).collect());
@@ -180,7 +215,10 @@ impl<'a> SilenceForm<'a> {
             channels: silence.channels,
         };
         // An empty form must not silence everything by accident.
-        if !applies_to_all && matchers == v1::SilenceMatch::default() && given.lines("labels").is_empty() {
+        if !applies_to_all
+            && matchers == v1::SilenceMatch::default()
+            && given.lines("labels").is_empty()
+        {
             let remedy = "enter a name or a label, or select “All monitors and heartbeats”";
             problems.add("monitor", "nothing is selected", remedy);
         }
@@ -209,7 +247,11 @@ fn in_form_wording(problems: &Problems) -> Problems {
     };
     let mut reworded = Problems::none();
     for problem in problems.as_slice() {
-        reworded.add(&problem.field, reword(&problem.message), reword(&problem.remedy));
+        reworded.add(
+            &problem.field,
+            reword(&problem.message),
+            reword(&problem.remedy),
+        );
     }
     reworded
 }

@@ -68,10 +68,20 @@ impl<'a> Entry<'a> {
                     Schedule::Once(window) => window.ends_at,
                     Schedule::Repeated { .. } => now,
                 });
-                (Phase::Ended, Window { starts_at: ends_at, ends_at })
+                (
+                    Phase::Ended,
+                    Window {
+                        starts_at: ends_at,
+                        ends_at,
+                    },
+                )
             }
         };
-        Self { silence, phase, window }
+        Self {
+            silence,
+            phase,
+            window,
+        }
     }
 
     /// Sorts by the distance between now and the next or last change.
@@ -87,7 +97,9 @@ impl<'a> Entry<'a> {
     /// Whether the UTC offset of its time zone changes during the window.
     fn has_clock_change(&self) -> bool {
         let zone = TimeZone::get(&self.silence.time_zone).unwrap_or(TimeZone::UTC);
-        let offset = |time: Time| zone.to_offset(Timestamp::from_millisecond(time.as_millis()).unwrap_or_default());
+        let offset = |time: Time| {
+            zone.to_offset(Timestamp::from_millisecond(time.as_millis()).unwrap_or_default())
+        };
         offset(self.window.starts_at) != offset(self.window.ends_at)
     }
 }
@@ -114,7 +126,9 @@ struct Row {
 
 impl Row {
     fn of(entry: &Entry<'_>, routing: &Routing, directory: &Resources) -> Self {
-        let Entry { silence, window, .. } = *entry;
+        let Entry {
+            silence, window, ..
+        } = *entry;
         // A silence can list thousands of names, and `concerns` searches them linearly.
         let named: HashSet<&str> = silence.monitors.iter().map(Name::as_str).collect();
         let monitors = directory.monitors().map(|one| Watched::from(&**one));
@@ -159,7 +173,10 @@ fn recurrence(schedule: &Schedule) -> Option<String> {
             format!("Daily at {hour:0>2}:{minute:0>2}")
         }
         [minute, hour, "*", "*", day] if is_number(minute) && is_number(hour) && is_word(day) => {
-            format!("Every {} at {hour:0>2}:{minute:0>2}", title(&day.to_lowercase()))
+            format!(
+                "Every {} at {hour:0>2}:{minute:0>2}",
+                title(&day.to_lowercase())
+            )
         }
         _ => format!("Cron schedule {}", cron.expression()),
     };
@@ -185,10 +202,19 @@ struct SilencesPage {
     pager: Pager,
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted, params: Params) -> Response {
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: Wanted,
+    params: Params,
+) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Silences");
     let (routing, now) = (ctx.routing(), ctx.now());
-    let mut entries: Vec<_> = routing.silences.iter().map(|one| Entry::of(one, now)).collect();
+    let mut entries: Vec<_> = routing
+        .silences
+        .iter()
+        .map(|one| Entry::of(one, now))
+        .collect();
     entries.sort_by_key(Entry::rank);
     let current = entries.partition_point(|entry| entry.phase != Phase::Ended);
     entries.truncate(current + ENDED_MAX);
@@ -197,17 +223,30 @@ pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         let directory = ctx.resources();
         let section = |entries: &[Entry<'_>]| Section {
             phase: entries[0].phase,
-            rows: entries.iter().map(|one| Row::of(one, &routing, &directory)).collect(),
+            rows: entries
+                .iter()
+                .map(|one| Row::of(one, &routing, &directory))
+                .collect(),
         };
         let phases = pager.select(&entries).chunk_by(|a, b| a.phase == b.phase);
         phases.map(section).collect()
     };
-    let page = SilencesPage { frame, has_current: current > 0, sections, pager };
+    let page = SilencesPage {
+        frame,
+        has_current: current > 0,
+        sections,
+        pager,
+    };
     wanted.answer(&page.frame, &page, &page.as_main())
 }
 
 /// Ends a silence, or deletes one that has not started, and returns to the page with the button.
-pub(crate) async fn end(State(pages): State<Pages>, ctx: Editor, Path(reference): Path<String>, headers: HeaderMap) -> PageResult {
+pub(crate) async fn end(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    Path(reference): Path<String>,
+    headers: HeaderMap,
+) -> PageResult {
     let (routing, now) = (ctx.routing(), ctx.now());
     // The page may still show a silence that has expired, or that someone else has ended.
     let has_ended = |one: &Silence| reference.parse() == Ok(one.id) && one.is_over(now);
@@ -235,8 +274,16 @@ mod tests {
     #[test]
     fn ending_a_silence_returns_only_to_pages_of_the_project() {
         let back = |url| page_below("/projects/a", url);
-        assert_eq!(back("http://host/projects/a/?q=db#top").as_deref(), Some("/?q=db"));
-        for other in ["http://host/projects/ab/", "http://host/projects/a//example.org", "/projects/a/", ""] {
+        assert_eq!(
+            back("http://host/projects/a/?q=db#top").as_deref(),
+            Some("/?q=db")
+        );
+        for other in [
+            "http://host/projects/ab/",
+            "http://host/projects/a//example.org",
+            "/projects/a/",
+            "",
+        ] {
             assert_eq!(back(other), None, "{other}");
         }
     }
