@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Span, Uptime, UptimeLog};
+use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Span, Uptime, UptimeLog, outages};
 
 use super::Handle;
 use crate::engine::command::CommandError;
@@ -102,8 +102,11 @@ impl Handle {
         let now = self.context.clock.now();
         let mut older = Vec::new();
         if span.from < now - IN_MEMORY {
+            // The history lacks the outages of incidents that are not archived yet. These are read
+            // first, so that an incident that is being archived is found in one of the two.
+            older.extend(self.incidents(false).iter().flat_map(|one| outages(one)));
             let marks = self.stores().history.marks(span.from).await;
-            older = marks.map_err(|error| CommandError::Unavailable(error.to_string()))?;
+            older.extend(marks.map_err(|error| CommandError::Unavailable(error.to_string()))?);
             // What lasts is in memory, as it stands now.
             older.retain(|mark| mark.to.is_some());
         }

@@ -109,6 +109,25 @@ async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
 }
 
 #[tokio::test]
+async fn a_period_keeps_its_figures_after_it_has_left_memory() {
+    let world = World::start(MonitorDraft::default()).await;
+    world.observe(secs(600), &[UP, UP, UP]).await;
+    world.observe(secs(300), &[down(), down(), down()]).await;
+    world.observe(secs(120), &[UP, UP, UP]).await;
+    let before = world.uptime().await;
+    assert_eq!(before.outages, 1);
+    world.observe(secs(120), &[UP, UP, UP]).await;
+
+    let world = world.away(Duration::from_hours(120 * 24)).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let engine = &world.scene.engine;
+    let watched = engine.watched("api").unwrap();
+    let after = engine.uptime(&[watched], before.span).await.unwrap();
+    assert_eq!(after, [before]);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
 async fn what_is_paused_is_not_observed() {
     let world = World::start(MonitorDraft::default()).await;
     world.observe(secs(300), &[UP, UP, UP]).await;

@@ -88,7 +88,12 @@ impl View {
 
     async fn rows(&self, ctx: &Viewer) -> api::Result<Vec<ReportRow>> {
         let matches = |one: &Watched<'_>| {
-            has_labels(one.labels, &self.labels) && one.name.as_str().to_lowercase().contains(&self.search.to_lowercase())
+            has_labels(one.labels, &self.labels)
+                && one
+                    .name
+                    .as_str()
+                    .to_lowercase()
+                    .contains(&self.search.to_lowercase())
         };
         report(ctx, self.month, matches).await
     }
