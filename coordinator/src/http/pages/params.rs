@@ -9,6 +9,7 @@ use url::form_urlencoded;
 use vigilmon_common::problem::Problems;
 
 use super::fields::{sentences, watched_names};
+use super::list::with_query;
 use crate::api::{Resources, Viewer};
 
 /// The most values that a filter suggests. Others can be typed.
@@ -78,10 +79,7 @@ pub(super) fn link(path: &str, params: &[(&str, &str)]) -> String {
     let query = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(params)
         .finish();
-    match query.as_str() {
-        "" => path.to_owned(),
-        query => format!("{path}?{query}"),
-    }
+    with_query(path, &query)
 }
 
 /// The name of the monitor or heartbeat with this ID or name. An exact match overrides one that
@@ -144,6 +142,8 @@ pub(super) struct Pager {
     /// The numbers of the first and last row of this page, from 1.
     pub(super) first: usize,
     pub(super) last: usize,
+    /// What the numbers count, if not rows.
+    pub(super) unit: Option<&'static str>,
     pub(super) before: Option<String>,
     pub(super) after: Option<String>,
 }
@@ -163,6 +163,7 @@ impl Pager {
             found,
             first: (page - 1) * Self::SIZE + 1,
             last: found.min(page * Self::SIZE),
+            unit: None,
             before: (page > 1).then(|| path(&(page - 1).to_string())),
             after: (page < pages).then(|| path(&(page + 1).to_string())),
         }

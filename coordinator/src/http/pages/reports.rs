@@ -17,6 +17,7 @@ use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
 use super::format::{When, lasting};
+use super::list::contains;
 use super::params::{FilterErrors, Pager, Params, link, parse_labels, suggested_labels};
 use super::{Frame, PageResult, Pages, Wanted, see_other, unprocessable};
 use crate::api::uptime::{ReportRow, report};
@@ -88,12 +89,7 @@ impl View {
 
     async fn rows(&self, ctx: &Viewer) -> api::Result<Vec<ReportRow>> {
         let matches = |one: &Watched<'_>| {
-            has_labels(one.labels, &self.labels)
-                && one
-                    .name
-                    .as_str()
-                    .to_lowercase()
-                    .contains(&self.search.to_lowercase())
+            has_labels(one.labels, &self.labels) && contains(one.name.as_str(), &self.search)
         };
         report(ctx, self.month, matches).await
     }
