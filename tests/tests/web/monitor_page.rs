@@ -40,7 +40,8 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
             && browser.text(".figures").contains("median of regions")
             && !browser.text(".warnings").contains("no vote")
     });
-    let bottom = browser.eval("document.querySelector('.charts').getBoundingClientRect().bottom");
+    let bottom = browser
+        .eval("document.querySelector('.trend:last-child svg').getBoundingClientRect().bottom");
     assert!(bottom.as_f64().unwrap() <= 800.0, "{bottom}");
     assert!(browser.text(".figures").contains("Detection time"));
     assert!(browser.text(".warnings").contains("set failures to 3"));

@@ -1,6 +1,6 @@
 //! The region comparison of an incident, with display names, for `pages/comparison.html`.
 
-use vigilmon_common::incident::comparison::Comparison;
+use vigilmon_common::incident::comparison::{Comparison, Row};
 use vigilmon_common::name::Region;
 
 use crate::api::Resources;
@@ -23,6 +23,13 @@ impl ComparisonTable {
 
     pub(super) const fn recorded(&self) -> When {
         When::at(self.comparison.at)
+    }
+
+    /// The value of a row, if every region has the same one.
+    pub(super) fn shared_value<'a>(&self, row: &'a Row) -> Option<&'a str> {
+        let mut values = row.cells.iter().flat_map(|cell| &cell.values);
+        let first = values.next()?.text.as_str();
+        values.all(|value| value.text == first).then_some(first)
     }
 
     /// The display names of these regions, separated by commas.
