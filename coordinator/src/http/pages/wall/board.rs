@@ -10,7 +10,7 @@ use vigilmon_common::time::Time;
 const CARDS_MAX: usize = 12;
 /// The most tiles, and the most names in all group tiles together.
 const TILES_MAX: usize = 60;
-/// The most names in one group tile.
+/// Group tiles list names only up to this many groups, and this many names per group.
 const MEMBERS_MAX: usize = 12;
 
 /// The state of a monitor or heartbeat, worst first.
@@ -41,8 +41,9 @@ impl State {
         }
     }
 
+    /// An unknown state is not one: a lost region would fill the cards and shrink the real failures.
     pub(super) fn is_problem(self) -> bool {
-        self < Self::Up
+        self < Self::Unknown
     }
 }
 
@@ -125,6 +126,7 @@ pub(super) fn group_tiles(entries: &[Entry<'_>], key: &str) -> Vec<Tile> {
     let mut groups: Vec<_> = by_value.into_iter().collect();
     groups.sort_by_cached_key(|(value, members)| (worst(members), value.is_none()));
     let lists_members = entries.len() <= TILES_MAX
+        && groups.len() <= MEMBERS_MAX
         && groups
             .iter()
             .all(|(_, members)| members.len() <= MEMBERS_MAX);
