@@ -137,11 +137,15 @@ impl Owner {
     /// Takes a monitor as it was stored.
     pub(crate) fn adopt(&mut self, monitor: Arc<Monitor>, state: MonitorState) {
         let host = monitor.spec.kind.host().into();
+        let now = self.context.clock.now();
+        // A new monitor has no past in the uptime log, however long it took to reach its owner.
+        let is_new = (self.started..=now).contains(&monitor.created_at);
+        let recorded_since = if is_new { monitor.created_at } else { now };
         let watched = Watched {
             settled: settled(&state),
             summary: state.status_summary(),
             readings: Readings::default(),
-            history: RecentHistory::new(monitor.spec.interval, self.context.clock.now()),
+            history: RecentHistory::new(monitor.spec.interval, recorded_since),
             monitor,
             host,
             state,

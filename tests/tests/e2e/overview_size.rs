@@ -11,12 +11,13 @@ const PAGE_MAX: usize = 150_000;
 /// The budget of the history bars on a page. Their unit tests cover full bars, which take 30 intervals.
 const BARS_MAX: usize = 60_000;
 const MONITORS: usize = 55;
-const ROWS: usize = 50;
+/// A page has 50 rows, or one row for each of this many groups.
+const ROWS_MIN: usize = 20;
 
 fn size_without_bars(page: &str) -> usize {
     let bars = page.split("<div class=\"history-bar\"").skip(1);
     let sizes: Vec<usize> = bars.map(|bar| bar.find("</div>").unwrap()).collect();
-    assert_eq!(sizes.len(), ROWS);
+    assert!(sizes.len() >= ROWS_MIN, "{} rows", sizes.len());
     page.len() - sizes.iter().sum::<usize>()
 }
 
@@ -28,13 +29,13 @@ fn a_page_of_failing_monitors_with_long_texts_and_seven_regions_stays_under_150_
     let long = "long".repeat(24);
     site.behave(Behaviour::body(&format!(r#"{{"status": "{long}{long}"}}"#)));
     let monitor = |n: usize| {
-        let (url, label) = (site.url(), &long[..50]);
+        let (url, label, team) = (site.url(), &long[..50], n % 10);
         format!(
             "  - name: {long}-{n}
     http: {{url: '{url}/{long}/{long}/{n}', json: '$.status == \"{long}\"'}}
     every: 10s
     regions: [{}]
-    labels: {{team: {label}-{n}, service: {label}-{n}}}\n",
+    labels: {{team: {label}-{team}, service: {label}-{n}}}\n",
             regions.join(", ")
         )
     };
@@ -47,7 +48,7 @@ fn a_page_of_failing_monitors_with_long_texts_and_seven_regions_stays_under_150_
     wait::until_a_command_says("all monitors are down", Duration::from_secs(90), || {
         visitor.get("/").body.contains("All monitors are down")
     });
-    for path in ["/", "/?group=team", "/?group=team&sort=-response_time"] {
+    for path in ["/", "/?group=team", "/?group=service"] {
         let size = size_without_bars(&visitor.get(path).expect(200).body);
         assert!(
             size + BARS_MAX < PAGE_MAX,
