@@ -146,8 +146,14 @@ impl Run<'_> {
 impl<'a> Bar<'a> {
     fn new(id: MonitorId, segments: &'a [Segment], name: &dyn Fn(&Region) -> String) -> Self {
         let mut reasons = Vec::with_capacity(segments.len());
-        for equal in segments.chunk_by(|a, b| a.causes == b.causes) {
-            reasons.resize(reasons.len() + equal.len(), reason(&equal[0].causes, name));
+        for equal in segments.chunk_by(|a, b| a.state == b.state && a.causes == b.causes) {
+            let Segment { state, causes, .. } = &equal[0];
+            let text = match (state, causes.as_slice()) {
+                // Checks pass while flapping keeps an incident open.
+                (SegmentState::Down, []) => "incident still open".to_owned(),
+                _ => reason(causes, name),
+            };
+            reasons.resize(reasons.len() + equal.len(), text);
         }
         Self {
             id,
