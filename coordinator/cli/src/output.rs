@@ -221,11 +221,20 @@ pub(crate) fn table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) {
 /// Prints a table whose cells are to be read whole: on a terminal those of columns whose head ends in
 /// `…` are wrapped, elsewhere a row is one line, however long.
 pub(crate) fn whole_table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) {
+    let width = terminal_width(std::io::stdout()).unwrap_or(usize::MAX);
+    print_wrapped(head, rows, width);
+}
+
+/// Like [`table`], but cells continue on the next line instead of being shortened.
+pub(crate) fn wrapped_table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) {
+    print_wrapped(head, rows, width());
+}
+
+fn print_wrapped<const N: usize>(head: [&str; N], rows: Vec<[String; N]>, width: usize) {
     if rows.is_empty() {
         eprintln!("none");
         return;
     }
-    let width = terminal_width(std::io::stdout()).unwrap_or(usize::MAX);
     let (head, rows) = fit::wrap(head, rows, width);
     print(head, rows);
 }

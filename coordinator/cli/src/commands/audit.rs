@@ -52,7 +52,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
         Format::Json | Format::Yaml => {
             output::data(format, &entries.iter().map(to_json).collect::<Value>());
         }
-        Format::Table => output::table(
+        Format::Table => output::wrapped_table(
             ["TIME (UTC)", "ACTOR…", "ACTION", "OBJECT…", "DETAIL…"],
             entries.iter().map(row).collect(),
         ),
