@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (7, 16_317_446_305_233_163_978),
+        (8, 17_342_087_286_638_259_550),
         "stored messages changed: raise FORMAT, and list it in docs/operations/upgrading.md"
     );
 }
