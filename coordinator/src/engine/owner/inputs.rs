@@ -135,9 +135,11 @@ impl Owner {
             watched.host = monitor.spec.kind.host().into();
             watched.monitor = Arc::clone(&monitor);
         } else {
+            // It has been unknown since its creation, which is seconds ago after a large commit.
+            let created = monitor.created_at.min(now);
             let state = self
                 .context
-                .monitor_state(&monitor, Default::default(), now);
+                .monitor_state(&monitor, Default::default(), created);
             self.adopt(Arc::clone(&monitor), state);
             let regions = self.quarantined.clone();
             let _ = self.decide(monitor.id, Input::Quarantined(&regions), now, out);

@@ -128,6 +128,32 @@ async fn a_period_keeps_its_figures_after_it_has_left_memory() {
 }
 
 #[tokio::test]
+async fn the_commit_that_creates_a_monitor_is_not_observed_time() {
+    let world = World::start(MonitorDraft::default()).await;
+    let engine = &world.scene.engine;
+    world.mark().await;
+    world.scene.state.commit_takes(3);
+    let http = HttpDraft {
+        url: Some("https://web.example.com/".to_owned()),
+        ..HttpDraft::default()
+    };
+    let draft = MonitorDraft {
+        name: Some("web".to_owned()),
+        kind: Some(http.into()),
+        ..MonitorDraft::default()
+    };
+    let id = engine.create_monitor(by(), draft).await.unwrap().id;
+    world.scene.state.commit_takes(0);
+    let views = engine.views(Some(&[id])).await.unwrap();
+    assert_eq!(views[&id].status, Status::Unknown);
+    world.scene.clock.advance(secs(1));
+    let [uptime, ..] = engine.uptime_lately(&[id])[&id];
+    assert!(uptime.span.length() >= secs(4), "{uptime:?}");
+    assert_eq!(uptime.observed, Duration::ZERO);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
 async fn what_is_paused_is_not_observed() {
     let world = World::start(MonitorDraft::default()).await;
     world.observe(secs(300), &[UP, UP, UP]).await;
