@@ -475,7 +475,7 @@ mod tests {
 
     /// Whether a path in a template or an asset begins at the root of the host.
     fn leaves_the_base(line: &str) -> bool {
-        let line = line.replace("/>", ">");
+        let line = line.replace("/>", ">").replace("/**", "");
         let starts = ["=\"/", "='/", "(/", "\"/", "'/", "`/"];
         // What a template puts together stands behind the base.
         let written = ["href=\"{{", "src=\"{{", "action=\"{{"];
