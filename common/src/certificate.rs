@@ -9,10 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::duration;
+use crate::plural::counted;
 use crate::problem::Problems;
 use crate::time::Time;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
+/// From this many days on, the remaining validity is shown in years.
+const YEARS_FROM_DAYS: u64 = 1000;
+const DAYS_IN_400_YEARS: u64 = 146_097;
 /// The thresholds where the user says nothing, the longest first.
 const WARN_DEFAULT: [Duration; 3] = [
     Duration::from_secs(30 * 24 * 3_600),
@@ -112,28 +116,34 @@ pub fn days_left(not_after: Time, now: Time) -> u64 {
     not_after.since(now).as_secs() / DAY.as_secs()
 }
 
-/// What a warning says of a certificate: `expires in 13 days`.
+/// The remaining validity, rounded down: `13 days` or `9 years`. `None` if it is less than a day.
 #[must_use]
-pub fn expires_in(not_after: Time, now: Time) -> String {
+pub fn time_left(not_after: Time, now: Time) -> Option<String> {
     match days_left(not_after, now) {
-        0 if not_after <= now => "has expired".to_owned(),
-        0 => "expires within a day".to_owned(),
-        1 => "expires in 1 day".to_owned(),
-        days => format!("expires in {days} days"),
+        0 => None,
+        days @ 1..YEARS_FROM_DAYS => Some(counted(days, "day")),
+        days => Some(counted(days * 400 / DAYS_IN_400_YEARS, "year")),
     }
 }
 
-/// How long a certificate is valid, for people: `until 2026-03-14, 13 days left`.
+/// The expiry as a predicate: `expires in 13 days`.
+#[must_use]
+pub fn expires_in(not_after: Time, now: Time) -> String {
+    match time_left(not_after, now) {
+        Some(left) => format!("expires in {left}"),
+        None if not_after <= now => "has expired".to_owned(),
+        None => "expires within a day".to_owned(),
+    }
+}
+
+/// The expiry date and the remaining validity: `until 2026-03-14, 13 days left`.
 #[must_use]
 pub fn valid_until(not_after: Time, now: Time) -> String {
-    let day: String = not_after.to_rfc3339().chars().take(10).collect();
-    if not_after <= now {
-        return format!("expired on {day}");
-    }
-    match days_left(not_after, now) {
-        0 => format!("until {day}, less than a day left"),
-        1 => format!("until {day}, 1 day left"),
-        days => format!("until {day}, {days} days left"),
+    let date = not_after.to_date();
+    match time_left(not_after, now) {
+        Some(left) => format!("until {date}, {left} left"),
+        None if not_after <= now => format!("expired on {date}"),
+        None => format!("until {date}, less than a day left"),
     }
 }
 
@@ -291,6 +301,9 @@ mod tests {
     fn a_page_says_how_long_a_certificate_is_valid() {
         let end = certificate(90).not_after;
         for (left, said) in [
+            (DAY * 755_692, "until 2027-04-15, 2069 years left"),
+            (DAY * 1000, "until 2027-04-15, 2 years left"),
+            (DAY * 999, "until 2027-04-15, 999 days left"),
             (DAY * 13 + DAY / 2, "until 2027-04-15, 13 days left"),
             (DAY, "until 2027-04-15, 1 day left"),
             (DAY / 2, "until 2027-04-15, less than a day left"),

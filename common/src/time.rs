@@ -70,6 +70,12 @@ impl Time {
         }
     }
 
+    /// The date in UTC, such as `2026-03-14`.
+    #[must_use]
+    pub fn to_date(self) -> String {
+        self.to_rfc3339().chars().take(10).collect()
+    }
+
     /// Reads RFC 3339; finer than a millisecond is cut off.
     ///
     /// # Errors

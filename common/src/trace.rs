@@ -72,7 +72,7 @@ pub struct ServerCertificate {
 
 impl fmt::Display for ServerCertificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let date: String = self.not_after.to_rfc3339().chars().take(10).collect();
+        let date = self.not_after.to_date();
         write!(
             f,
             "{}, issued by {}, expires {date}, SHA-256 {:016x}",

@@ -13,7 +13,6 @@ use vigilmon_common::duration;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
-use vigilmon_common::plural::counted;
 use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::without_flags;
@@ -78,12 +77,12 @@ struct CertificateExpiry {
 impl CertificateExpiry {
     fn of(view: &View, now: Time) -> Option<Self> {
         let end = view.certificate_expires_at?;
-        let date: String = end.to_rfc3339().chars().take(10).collect();
+        let date = end.to_date();
         Some(Self {
-            remaining: match certificate::days_left(end, now) {
-                0 if end <= now => "expired".to_owned(),
-                0 => "within a day".to_owned(),
-                days => format!("in {}", counted(days, "day")),
+            remaining: match certificate::time_left(end, now) {
+                Some(left) => format!("in {left}"),
+                None if end <= now => "expired".to_owned(),
+                None => "within a day".to_owned(),
             },
             detail: match view.certificate_name.as_str() {
                 "" => date,

@@ -54,11 +54,6 @@ pub(super) fn period(certificate: &Parsed<'_>) -> Validity {
     }
 }
 
-/// The UTC date of a time.
-pub(super) fn day(at: Time) -> String {
-    at.to_rfc3339().chars().take(10).collect()
-}
-
 /// A time of the TLS library.
 pub(super) fn time(at: UnixTime) -> Time {
     Time::from_secs(i64::try_from(at.as_secs()).unwrap_or(i64::MAX))

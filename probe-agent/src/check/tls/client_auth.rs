@@ -14,7 +14,7 @@ use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 
-use super::certificate::{ca_name, day, period, read, shown};
+use super::certificate::{ca_name, period, read, shown};
 use super::refused::CERTIFICATE_REQUIRED;
 use crate::probe::Checked;
 
@@ -107,10 +107,10 @@ fn invalid_period(identity: &CertifiedKey, now: Time) -> Option<(String, &'stati
         };
         let validity = period(&certificate);
         if now > validity.not_after {
-            let problem = format!("{name} has expired (valid until {})", day(validity.not_after));
+            let problem = format!("{name} has expired (valid until {})", validity.not_after.to_date());
             Some((problem, "specify a new certificate with --client-cert and --client-key"))
         } else if now < validity.not_before {
-            let problem = format!("{name} is not valid before {}", day(validity.not_before));
+            let problem = format!("{name} is not valid before {}", validity.not_before.to_date());
             Some((problem, "specify a currently valid certificate with --client-cert and --client-key, or check the agent's clock"))
         } else {
             None

@@ -6,7 +6,7 @@ use webpki::Error;
 use x509_parser::x509::X509Version;
 
 use super::certificate::{
-    Parsed, alt_names, ca_name, common_name, common_name_matches, day, has_alt_names,
+    Parsed, alt_names, ca_name, common_name, common_name_matches, has_alt_names,
     is_self_issued, period, printable, shown, time, unsupported_key_size,
 };
 use crate::check::failure::Failure;
@@ -135,14 +135,14 @@ impl<'a> Chain<'a> {
         let (name, fix) = self.culprit(|one| period(one).not_after == at);
         Failure::down(
             ReasonCode::TlsExpired,
-            format!("{name} expired on {}", day(at)),
+            format!("{name} expired on {}", at.to_date()),
         )
         .with_hint(fix)
     }
 
     fn not_yet_valid(&self, at: Time) -> Failure {
         let (name, _) = self.culprit(|one| period(one).not_before == at);
-        let text = format!("{name} is not valid before {}", day(at));
+        let text = format!("{name} is not valid before {}", at.to_date());
         Failure::down(ReasonCode::TlsNotYetValid, text).with_hint(format!(
             "its validity starts at {}; check the clocks of the agent and the CA",
             at.to_rfc3339()
