@@ -1,6 +1,7 @@
 //! The sentence that summarizes a comparison. It states what was observed, and only suggests a cause.
 
 use super::{Cause, Fact, Group, Phase, Row, Step};
+use crate::outcome::ReasonCode;
 
 /// `causes` has one entry for each group. A healthy group is the last.
 pub(super) fn of(groups: &[Group], causes: &[Cause], rows: &[Row]) -> String {
@@ -45,6 +46,11 @@ pub(super) fn of(groups: &[Group], causes: &[Cause], rows: &[Row]) -> String {
         )
     } else if failing.len() > 1 {
         format!("failed in different ways, while the check passed in {others}")
+    } else if let Cause::Failed { code: ReasonCode::Latency, .. } = causes[0] {
+        format!(
+            "exceeded the latency limit, but {others} did not, which can be caused by the network \
+             path or by the server"
+        )
     } else {
         match causes[0].step() {
             Some(Step::During(Phase::Dns)) => format!(

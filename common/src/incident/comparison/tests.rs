@@ -131,6 +131,16 @@ fn each_kind_of_difference_is_highlighted_and_summarized() {
 }
 
 #[test]
+fn a_slow_response_does_not_rule_out_the_network() {
+    let slow = (Some(Reason::new(ReasonCode::Latency, "")), healthy(1, 1).1);
+    expect(
+        vec![slow, healthy(1, 1)],
+        &[Fact::Phase],
+        "exceeded the latency limit, but the healthy region did not",
+    );
+}
+
+#[test]
 fn values_that_vary_by_region_are_not_the_explanation() {
     let comparison = expect(
         vec![healthy(1, 1), healthy(2, 2), unavailable(3, 3)],
