@@ -19,11 +19,11 @@ const PROMPT_SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval between all later commits.
 const SAVE_INTERVAL: Duration = Duration::from_mins(5);
 
-/// Limits the commits of a reason that changes with every check, such as one that contains a
+/// Limits the commits of a reason or snapshot that keeps changing, such as a reason that contains a
 /// measurement. Notifications and readers use the value in memory.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct ReasonChanges {
-    is_unsaved: bool,
+    pub(super) is_unsaved: bool,
     pub(super) is_unpublished: bool,
     saves: u8,
     pub(super) saved_at: Time,

@@ -69,7 +69,12 @@ impl MonitorState {
         }
         if let Some(incident) = &mut self.durable.incidents.open {
             incident.latest.snapshot = Some(snapshot);
-            self.unsaved = true;
+            // The first responses of all regions are committed immediately. Later changes can recur
+            // for as long as the incident lasts.
+            match now < incident.decided_at + self.rules.window() {
+                true => self.unsaved = true,
+                false => self.reason_changes.is_unsaved = true,
+            }
             self.reason_changes.is_unpublished = true;
         }
     }

@@ -58,6 +58,20 @@ fn a_lasting_partial_recovery_is_recorded() {
 }
 
 #[test]
+fn a_region_whose_failure_keeps_changing_causes_few_commits() {
+    let mut world = World::global();
+    for code in [ReasonCode::TcpRefused, ReasonCode::TlsHandshake].repeat(20) {
+        let third = Outcome::Down(Reason::new(code, code.to_string()));
+        world.pass_seeing(secs(90), &[down(), down(), third]);
+        let comparison = world.state.incident().unwrap().comparison().unwrap();
+        assert_eq!(comparison.rows[0].cells[1].values[0].text, code.to_string());
+    }
+    let saves = world.effects.iter().filter(|it| **it == Effect::Save);
+    let saves = saves.count();
+    assert!((10..20).contains(&saves), "{saves} commits in an hour");
+}
+
+#[test]
 fn the_comparison_of_a_regional_incident_is_kept_when_all_regions_fail() {
     let mut world = World::regional();
     world.pass(secs(1));
