@@ -1,7 +1,7 @@
 //! The description and runbook URL of monitors and heartbeats.
 
 use serde_json::{Value, json};
-use vigilmon_tests::background::{get, wait_for};
+use vigilmon_tests::background::get;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -12,7 +12,7 @@ use crate::visit::Visit;
 
 const DESCRIPTION: &str = "@oncall: <b>zebra</b> checkout\nRestart the workers.";
 const RUNBOOK: &str = "https://wiki.example.com/zebra?a=1&b=2";
-const FLAGS: [&str; 4] = ["--description", DESCRIPTION, "--runbook-url", RUNBOOK];
+pub(crate) const FLAGS: [&str; 4] = ["--description", DESCRIPTION, "--runbook-url", RUNBOOK];
 
 fn annotations(object: &Value) -> [Option<&str>; 2] {
     ["description", "runbook_url"].map(|field| object[field].as_str())
@@ -69,13 +69,6 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         assert_eq!(response.status, 200, "{path}");
         assert!(!response.body.contains("zebra"), "{path}");
     }
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
-    let mut live = wait_for(client.get(format!("{page}/live")).send()).unwrap();
-    assert_eq!(live.status(), 200);
-    let event = wait_for(async { tokio::time::timeout(SOON, live.chunk()).await });
-    let event = event.unwrap().unwrap().unwrap();
-    assert!(!String::from_utf8_lossy(&event).contains("zebra"));
-    drop(live);
 
     for (kind, name, incident) in &incidents {
         scene

@@ -13,6 +13,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::wait;
 
+use crate::annotations;
+use crate::comparison::{compared_incident, fail_in_two_regions};
 use crate::scene::{HOOK, SOON, Scene};
 
 /// The names in a list.
@@ -42,7 +44,16 @@ fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
     let scene = Scene::start();
     let (site, other) = (Target::start(), Target::start());
     scene.watch("site", &site.url(), &[]);
-    scene.watch("other", &other.url(), &[]);
+    scene.watch("other", &other.url(), &annotations::FLAGS);
+    fail_in_two_regions(&other);
+    let past = compared_incident(&scene.cli, "other");
+    other.behave(Behaviour::well());
+    scene.wait_for("incident.resolved", "other");
+    let why = ["incident", "why", past["id"].as_str().unwrap()];
+    let explanation = scene.cli.ok(&why);
+    for part in ["Region comparison", "Description", "Runbook"] {
+        assert!(explanation.contains(part), "{explanation}");
+    }
     scene.cli.ok(&["route", "add", "all", "--to", HOOK]);
     site.behave(Behaviour::status(503));
     let opened = scene.wait_for("incident.opened", "site");
@@ -83,6 +94,11 @@ fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
         ["other", "site", "witness"]
     );
     assert_eq!(names(&cli.rows(&["route", "list"])), ["all"]);
+    assert_eq!(cli.ok(&why), explanation);
+    let restored = cli.json(&["monitor", "show", "other"]);
+    for field in ["description", "runbook_url"] {
+        assert_eq!(restored[field], past["monitor"][field]);
+    }
     let open = cli.rows(&["incident", "list", "--open"]);
     assert_eq!(open[0]["id"], opened.incident());
     other.wait_for_hits(&REGIONS, 1, SOON);

@@ -15,11 +15,21 @@ use vigilmon_tests::wait;
 
 use crate::scene::SOON;
 
-/// Waits until the monitor's incident compares this many regions, and returns the incident.
-fn compared_incident(cli: &Cli, regions: usize) -> Value {
+/// The interval is also the timeout, and a check that times out would change the comparison.
+const EVERY: &str = "4s";
+
+/// Makes the site fail in two of the three regions.
+pub(crate) fn fail_in_two_regions(site: &Target) {
+    for region in ["us-east", "eu-west"] {
+        site.behave_in(region, Behaviour::status(503));
+    }
+}
+
+/// Waits until the monitor's incident compares three regions, and returns the incident.
+pub(crate) fn compared_incident(cli: &Cli, monitor: &str) -> Value {
     let mut incident = Value::Null;
     wait::until_a_command_says("all regions are compared", SOON, || {
-        if let Some(id) = cli.json(&["monitor", "show", "site"])["incident"].as_str() {
+        if let Some(id) = cli.json(&["monitor", "show", monitor])["incident"].as_str() {
             incident = cli.json(&["incident", "why", id]);
         }
         let groups = incident["comparison"]["groups"]
@@ -30,7 +40,7 @@ fn compared_incident(cli: &Cli, regions: usize) -> Value {
             .filter_map(|group| group["regions"].as_array())
             .flatten()
             .count()
-            == regions
+            == 3
     });
     incident
 }
@@ -54,8 +64,7 @@ fn row<'a>(incident: &'a Value, fact: &str) -> Vec<(&'a str, bool)> {
 fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash() {
     let mut up = Up::start(&Options::new());
     let (cli, site) = (up.cli(), Target::start());
-    site.behave_in("us-east", Behaviour::status(503));
-    site.behave_in("eu-west", Behaviour::status(503));
+    fail_in_two_regions(&site);
     cli.ok(&[
         "monitor",
         "add",
@@ -63,9 +72,9 @@ fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash(
         "--http",
         &site.url(),
         "--every",
-        "1s",
+        EVERY,
     ]);
-    let incident = compared_incident(&cli, 3);
+    let incident = compared_incident(&cli, "site");
     let id = incident["id"].as_str().unwrap();
     assert_eq!(row(&incident, "status"), [("503", true), ("200", false)]);
     let addresses = row(&incident, "address");
@@ -113,9 +122,9 @@ fn a_regional_tls_failure_shows_the_certificate_that_each_region_received() {
         "--regions",
         regions,
     ];
-    cli.ok(&[&add[..], &["--every", "1s", "--regional-after", "2s"]].concat());
+    cli.ok(&[&add[..], &["--every", EVERY, "--regional-after", "2s"]].concat());
 
-    let incident = compared_incident(&cli, 3);
+    let incident = compared_incident(&cli, "site");
     assert_eq!(incident["scope"], "regional");
     let certificates = row(&incident, "certificate");
     assert!(certificates[1].0.contains("SHA-256"), "{incident}");

@@ -134,7 +134,8 @@ fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
     assert!(shown.contains("the region is quarantined"), "{shown}");
     let agents = Visitor::operator(&scene.up).get("/agents");
     let agents = agents.shows("Quarantined:").shows(told.incident());
-    assert!(agents.body.find("id=\"r-us-east\"") < agents.body.find("id=\"r-eu-west\""));
+    let position = |id: &str| agents.body.find(&format!("id=\"{id}\"")).unwrap();
+    assert!(position("r-us-east") < position("r-eu-west"));
     assert_eq!(scene.receiver.messages(HOOK).len(), 1);
 
     sites.behave(Behaviour::status(503));

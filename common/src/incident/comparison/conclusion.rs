@@ -46,7 +46,11 @@ pub(super) fn of(groups: &[Group], causes: &[Cause], rows: &[Row]) -> String {
         )
     } else if failing.len() > 1 {
         format!("failed in different ways, while the check passed in {others}")
-    } else if let Cause::Failed { code: ReasonCode::Latency, .. } = causes[0] {
+    } else if let Cause::Failed {
+        code: ReasonCode::Latency,
+        ..
+    } = causes[0]
+    {
         format!(
             "exceeded the latency limit, but {others} did not, which can be caused by the network \
              path or by the server"

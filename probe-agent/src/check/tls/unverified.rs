@@ -6,8 +6,8 @@ use webpki::Error;
 use x509_parser::x509::X509Version;
 
 use super::certificate::{
-    Parsed, alt_names, ca_name, common_name, common_name_matches, has_alt_names,
-    is_self_issued, period, printable, shown, time, unsupported_key_size,
+    Parsed, alt_names, ca_name, common_name, common_name_matches, has_alt_names, is_self_issued,
+    period, printable, shown, time, unsupported_key_size,
 };
 use crate::check::failure::Failure;
 

@@ -13,6 +13,8 @@ use vigilmon_tests::{ports, wait};
 
 use super::connecting::refused;
 use super::{curl, says};
+use crate::annotations;
+use crate::comparison::{compared_incident, fail_in_two_regions};
 use crate::scene::{SOON, Scene};
 
 const PAGE: &str = "operations/high-availability.md";
@@ -34,9 +36,10 @@ fn digest(said: &str) -> &str {
 #[test]
 fn the_manual_leads_from_one_coordinator_to_three_and_back() {
     let (mut scene, site) = (Scene::start(), Target::start());
-    scene.watch("site", &site.url(), &[]);
-    site.behave(Behaviour::status(503));
+    scene.watch("site", &site.url(), &annotations::FLAGS);
+    fail_in_two_regions(&site);
     let opened = scene.wait_for("incident.opened", "site");
+    compared_incident(&scene.cli, "site");
     site.behave(Behaviour::well());
     scene.wait_for("incident.resolved", "site");
     scene.cli.ok(&["monitor", "pause", "site"]);
@@ -54,6 +57,7 @@ fn the_manual_leads_from_one_coordinator_to_three_and_back() {
     let public = Options::coordinator().args(&["--public-url", "https://vigilmon.example.com"]);
     scene.up.start_again(&public);
     let before = past(&scene.cli);
+    says(&before[0], &["Region comparison", "Description", "Runbook"]);
     scene.up.stop();
 
     let (postgres, reader, back) = (
