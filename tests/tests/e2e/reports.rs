@@ -88,7 +88,7 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     that_day.shows(ids(&mailer)[0]);
 
     let invalid =
-        "/incidents?monitor=nope&label=team&state=odd&since=2026-02-30&since=%FF&behind=x";
+        "/incidents?monitor=nope&label=team&state=odd&since=2026-02-30&until=%FF&behind=x";
     let page = visitor.get(invalid).expect(200);
     assert!(!page.body.contains("<li id=\"i-"), "{}", page.body);
     page.shows("No monitor or heartbeat is named “nope”")

@@ -19,7 +19,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_proto::convert;
 
-use super::fields::{Given, Sent};
+use super::fields::{Given, Sent, in_words};
 use super::form_page::{self, of_fields};
 use super::overview::OverviewQuery;
 use super::{Frame, PageResult, Pages, Wanted, see_other, unknown};
@@ -286,11 +286,7 @@ impl BulkPage {
             true => it.field == field,
             false => field.is_empty(),
         });
-        let lines = selected.map(|it| match it.remedy.is_empty() {
-            true => it.message.clone(),
-            false => format!("{}; {}", it.message, it.remedy),
-        });
-        lines.collect::<Vec<_>>().join("\n")
+        selected.map(in_words).collect::<Vec<_>>().join("\n")
     }
 
     fn back(&self) -> String {

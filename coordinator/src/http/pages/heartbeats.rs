@@ -5,13 +5,14 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::plural::counted;
 
 use super::format::When;
-use super::list::{Around, Asked, Candidate, Filter, Listed, Selected, listed, so_many};
+use super::list::{Around, Candidate, Filter, Listed, Selected, listed, so_many};
+use super::params::Params;
 use super::silences::Silences;
 use super::{Frame, PageResult, Pages, Wanted, schedule, uptime};
 use crate::api::{Resources, UptimeLately, Viewer};
@@ -130,10 +131,10 @@ pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
     wanted: Wanted,
-    Query(asked): Query<Asked>,
+    params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeats");
-    let filter = Filter::of(&LISTED, &asked);
+    let filter = Filter::of(&LISTED, &params);
     let selected = select(&ctx.resources(), &ctx.heartbeat_statuses().read(), &filter);
     let ids = selected.ids.clone();
     let views = ctx.heartbeat_views(Some(ids)).await?;

@@ -14,7 +14,8 @@ use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
 use super::format::{When, lasting};
-use super::params::{FilterErrors, Params, suggested_labels, suggested_names};
+use super::filter_form::{FilterErrors, suggested_labels, suggested_names};
+use super::params::Params;
 use super::uptime::SPANS as PERIOD_NAMES;
 use super::{Frame, PageResult, Pages, Wanted};
 use crate::api::{self, ApiError, IncidentPlace, Resources, Viewer};

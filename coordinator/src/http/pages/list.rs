@@ -11,8 +11,12 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::composed;
 use vigilmon_common::time::Time;
 
+use super::params::{Params, with_query};
+
 /// Rows on a page.
 pub(super) const PAGE: usize = 50;
+/// Rows on a page of a list with short rows.
+pub(super) const LONG_PAGE: usize = 100;
 /// Longest text that is looked for; more is cut off.
 const TEXT_MAX: usize = 200;
 
@@ -20,15 +24,6 @@ const TEXT_MAX: usize = 200;
 pub(super) struct Listed {
     pub(super) path: &'static str,
     pub(super) words: &'static [&'static str],
-}
-
-/// What is wanted; whatever cannot be read counts as absent.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Asked {
-    pub(super) q: String,
-    pub(super) status: String,
-    pub(super) page: String,
 }
 
 /// The position in a list that the API layer pages with tokens.
@@ -70,13 +65,13 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    pub(super) fn of(listed: &'static Listed, asked: &Asked) -> Self {
+    pub(super) fn of(listed: &'static Listed, params: &Params) -> Self {
         let mut words = listed.words.iter();
         Self {
             listed,
-            text: asked.q.trim().chars().take(TEXT_MAX).collect(),
-            status: words.position(|word| word.eq_ignore_ascii_case(asked.status.trim())),
-            page: asked.page.trim().parse().unwrap_or(1).max(1),
+            text: params.one("q").chars().take(TEXT_MAX).collect(),
+            status: words.position(|word| word.eq_ignore_ascii_case(params.one("status"))),
+            page: params.page(),
             other: Vec::new(),
         }
     }
@@ -106,14 +101,6 @@ impl Filter {
             query.append_pair("page", &page.to_string());
         }
         query.finish()
-    }
-}
-
-/// Appends a query string to a path, unless it is empty.
-pub(super) fn with_query(path: &str, query: &str) -> String {
-    match query {
-        "" => path.to_owned(),
-        _ => format!("{path}?{query}"),
     }
 }
 
@@ -164,6 +151,23 @@ impl Window {
         (self.page * self.size).min(self.total)
     }
 
+    /// The page's items. `sorted` must have the window's total length.
+    pub(super) fn select<T>(self, sorted: &[T]) -> &[T] {
+        &sorted[self.start()..self.end()]
+    }
+
+    /// `path` returns the link to a page number.
+    pub(super) fn pager(self, path: impl Fn(usize) -> String) -> Pager {
+        Pager {
+            total: self.total,
+            first: self.start() + 1,
+            last: self.end(),
+            unit: None,
+            previous: (self.page > 1).then(|| path(self.page - 1)),
+            next: (self.end() < self.total).then(|| path(self.page + 1)),
+        }
+    }
+
     /// Returns the page's items in order, in linear time. `items` must have the window's total length.
     pub(super) fn sort<T>(self, items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) -> &[T] {
         let (start, end) = (self.start(), self.end());
@@ -177,6 +181,18 @@ impl Window {
         shown.sort_unstable_by(&compare);
         shown
     }
+}
+
+/// The position in a list with numbered pages, for the `paging` macro.
+pub(super) struct Pager {
+    pub(super) total: usize,
+    /// The numbers of the first and last item of this page, from 1.
+    pub(super) first: usize,
+    pub(super) last: usize,
+    /// What the numbers count, if not rows.
+    pub(super) unit: Option<&'static str>,
+    pub(super) previous: Option<String>,
+    pub(super) next: Option<String>,
 }
 
 /// The rows of a page, and the size of the list.
@@ -234,13 +250,7 @@ pub(super) struct Around {
     pub(super) all: Chip,
     pub(super) chips: Vec<Chip>,
     pub(super) exist: usize,
-    pub(super) found: usize,
-    pub(super) first: usize,
-    pub(super) last: usize,
-    /// What the pages consist of, if not rows.
-    pub(super) unit: Option<&'static str>,
-    pub(super) before: Option<String>,
-    pub(super) after: Option<String>,
+    pub(super) pager: Pager,
 }
 
 impl Around {
@@ -253,9 +263,6 @@ impl Around {
             here: filter.status == Some(place),
         };
         let chips = words.iter().enumerate().map(chip);
-        let window = selected.window;
-        let page = window.page;
-        let more = window.end() < window.total;
         Self {
             path: filter.listed.path,
             text: filter.text.clone(),
@@ -269,12 +276,7 @@ impl Around {
             // A status that nothing has is not offered, but for the one that is shown.
             chips: chips.filter(|chip| chip.count > 0 || chip.here).collect(),
             exist: selected.exist,
-            found: window.total,
-            first: window.start() + 1,
-            last: window.end(),
-            unit: None,
-            before: (page > 1).then(|| filter.path(filter.status, page - 1)),
-            after: more.then(|| filter.path(filter.status, page + 1)),
+            pager: selected.window.pager(|page| filter.path(filter.status, page)),
         }
     }
 }
@@ -307,12 +309,8 @@ mod tests {
     };
 
     fn asked(q: &str, status: &str, page: &str) -> Filter {
-        let asked = Asked {
-            q: q.to_owned(),
-            status: status.to_owned(),
-            page: page.to_owned(),
-        };
-        Filter::of(&LISTED, &asked)
+        let query = format!("q={q}&status={status}&page={page}");
+        Filter::of(&LISTED, &Params::parse(&query))
     }
 
     #[test]
@@ -326,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_filter_keeps_what_it_does_not_change() {
-        let filter = asked(" a&b ", "down", "3");
+        let filter = asked("+a%26b+", "down", "3");
         assert_eq!(
             filter.path(filter.status, 4),
             "/?q=a%26b&status=down&page=4"

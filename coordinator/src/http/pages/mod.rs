@@ -54,6 +54,7 @@ mod code_spans;
 mod cookie;
 mod favicon;
 mod fields;
+mod filter_form;
 mod first_steps;
 mod form_page;
 mod format;

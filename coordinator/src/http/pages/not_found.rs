@@ -13,7 +13,7 @@ use super::{Pages, assets, guard, refused};
 /// The pages outside of [`PROJECT_PAGES`] whose URLs people type.
 const GLOBAL_PAGES: [&str; 2] = ["/account", "/sign-in"];
 /// The values of `{action}` in [`PROJECT_PAGES`].
-const ACTIONS: [&str; 8] = [
+const ACTIONS: [&str; 9] = [
     "acknowledge",
     "comment",
     "pause",
@@ -21,6 +21,7 @@ const ACTIONS: [&str; 8] = [
     "resolve",
     "resume",
     "rotate",
+    "silence",
     "test",
 ];
 

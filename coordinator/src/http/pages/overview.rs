@@ -1,7 +1,7 @@
 //! The overview: the list of monitors with its filters, and a summary of the heartbeats.
 
 use askama::Template;
-use axum::extract::{RawQuery, State};
+use axum::extract::State;
 use axum::response::Response;
 use vigilmon_common::decide::{Status, StatusSummary};
 
@@ -12,6 +12,7 @@ use super::bulk::Notice;
 use super::first_steps::FirstSteps;
 use super::heartbeats::{self, Summary};
 use super::list::{Around, so_many};
+use super::params::Params;
 use super::silences::Silences;
 use super::system_incidents::SystemIncidents;
 use super::{Frame, PageResult, Pages, Wanted, see_other, uptime};
@@ -69,18 +70,16 @@ pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
     wanted: Wanted,
-    query: OverviewQuery,
-    RawQuery(raw_query): RawQuery,
+    params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "overview", "Overview");
+    let query = OverviewQuery::read(&params);
     let selection = selection::select(&ctx, &query);
     let sections = rows::sections(&ctx, &query, &selection).await?;
     let first_steps = FirstSteps::of(&ctx).await;
     let controls = Controls::new(&ctx.resources(), &query);
-    let around = Around {
-        unit: query.group.is_some().then_some("groups"),
-        ..Around::new(&query.list_filter(), &selection.selected)
-    };
+    let mut around = Around::new(&query.list_filter(), &selection.selected);
+    around.pager.unit = query.group.is_some().then_some("groups");
     let subject = match query.is_filtered() {
         true => "matching monitor",
         false => "monitor",
@@ -102,7 +101,7 @@ pub(super) async fn page(
         query,
         sections,
         first_steps,
-        notice: raw_query.as_deref().and_then(Notice::from_query),
+        notice: Notice::read(&params),
         frame,
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))

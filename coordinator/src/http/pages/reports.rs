@@ -17,8 +17,9 @@ use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
 use super::format::{When, lasting};
-use super::list::contains;
-use super::params::{FilterErrors, Pager, Params, link, parse_labels, suggested_labels};
+use super::filter_form::{FilterErrors, parse_labels, suggested_labels};
+use super::list::{LONG_PAGE, Pager, Window, contains};
+use super::params::{Params, link};
 use super::{Frame, PageResult, Pages, Wanted, see_other, unprocessable};
 use crate::api::uptime::{ReportRow, report};
 use crate::api::{self, Viewer};
@@ -274,7 +275,8 @@ pub(super) async fn page(
         let is_later = |row: &ReportRow| row.created_at >= month.span().to;
         rows.iter().all(is_later).then_some(Empty::NotCreatedYet)
     };
-    let pager = Pager::new(&params, rows.len(), |page| view.link(PATH, month, page));
+    let window = Window::new(params.page(), LONG_PAGE, rows.len());
+    let pager = window.pager(|page| view.link(PATH, month, &page.to_string()));
     let adjacent = |month: Month| (view.link(PATH, month, ""), month.name());
     let page = ReportPage {
         frame,
@@ -288,7 +290,7 @@ pub(super) async fn page(
         is_partly_expired: month == oldest,
         empty,
         summary: Summary::of(&rows),
-        rows: pager
+        rows: window
             .select(&rows)
             .iter()
             .map(|row| Row::of(row, &view))

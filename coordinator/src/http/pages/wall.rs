@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::extract::State as AppState;
-use vigilmon_common::decide::{Status, StatusSummary};
 use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Region;
@@ -17,7 +16,8 @@ use super::heartbeats::Why;
 use super::history_bar::{HistoryBar, HistoryBars};
 use super::list::so_many;
 use super::overview::rows::why;
-use super::overview::{OverviewQuery, WORDS, label};
+use super::overview::{OverviewQuery, WORDS, label, rank};
+use super::params::Params;
 use super::system_incidents::SystemIncidents;
 use super::{Frame, PageResult, Pages, Wanted};
 use crate::api::{Resources, Viewer};
@@ -25,6 +25,9 @@ use crate::api::{Resources, Viewer};
 mod board;
 
 use board::{Entry, State, Tile};
+
+/// The state for each rank of the overview.
+const MONITOR_STATES: [State; WORDS.len()] = [State::Down, State::Failing, State::Degraded, State::Unknown, State::Up, State::Paused];
 
 /// A monitor or heartbeat with a problem.
 struct Card {
@@ -95,11 +98,11 @@ pub(super) async fn page(
     AppState(pages): AppState<Pages>,
     ctx: Viewer,
     wanted: Wanted,
-    query: OverviewQuery,
+    params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "wall", "Wall display");
     let (query, system, now) = (
-        query.filters(),
+        OverviewQuery::read(&params).filters(),
         SystemIncidents::open(&ctx),
         When::at(ctx.now()),
     );
@@ -148,7 +151,7 @@ fn entries<'a>(
             id: monitor.id,
             name: monitor.spec.name.as_str(),
             is_heartbeat: false,
-            state: monitor_state(summary),
+            state: MONITOR_STATES[rank(summary)],
             since: summary.since,
             group: group(&monitor.spec.labels),
         })
@@ -175,17 +178,6 @@ fn entries<'a>(
         entries.retain(|it| it.state.as_str() == WORDS[status]);
     }
     entries
-}
-
-fn monitor_state(summary: &StatusSummary) -> State {
-    match summary.status {
-        Status::Down => State::Down,
-        Status::Paused => State::Paused,
-        _ if summary.failing => State::Failing,
-        Status::Degraded => State::Degraded,
-        Status::Unknown => State::Unknown,
-        Status::Up => State::Up,
-    }
 }
 
 const fn heartbeat_state(status: HeartbeatStatus) -> State {

@@ -3,7 +3,7 @@
 
 use askama::Template;
 use axum::Form;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::http::header::HOST;
 use axum::http::{HeaderMap, Method};
 use axum::response::IntoResponse;
@@ -17,6 +17,7 @@ use crate::api::{self, Admin, Object};
 use crate::http::host_of;
 use crate::http::pages::code_spans::CodeSpans;
 use crate::http::pages::form_page::of_fields;
+use crate::http::pages::params::Params;
 use crate::http::pages::settings::FormErrors;
 use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
 
@@ -105,11 +106,10 @@ pub(crate) async fn form(
     ctx: Admin,
     wanted: Wanted,
     headers: HeaderMap,
-    Query(query): Query<Vec<(String, String)>>,
+    params: Params,
 ) -> PageResult {
-    let region = query.into_iter().find(|(key, _)| key == "region");
     let mut input = Input {
-        region: region.map(|(_, value)| value).unwrap_or_default(),
+        region: params.one("region").to_owned(),
         ..Input::default()
     };
     // Other projects have shared regions for public targets, and run agents for private ones.

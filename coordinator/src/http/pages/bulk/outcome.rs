@@ -6,6 +6,7 @@ use vigilmon_common::plural::counted;
 
 use super::{Action, SELECTED_MAX};
 use crate::http::pages::overview::OverviewQuery;
+use crate::http::pages::params::Params;
 
 #[derive(Default)]
 pub(super) struct Outcome {
@@ -53,16 +54,11 @@ impl Outcome {
 
 impl Notice {
     /// Reads the parameters that [`Outcome::link`] adds.
-    pub(crate) fn from_query(query: &str) -> Option<Self> {
-        let (mut action, mut outcome) = (None, Outcome::default());
-        for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
-            match name.as_ref() {
-                "done" => action = Action::parse(&value),
-                "changed" => outcome.changed = value.parse().unwrap_or_default(),
-                "unrouted" => outcome.unrouted = value.parse().unwrap_or_default(),
-                _ => {}
-            }
-        }
-        outcome.notice(action?)
+    pub(crate) fn read(params: &Params) -> Option<Self> {
+        let outcome = Outcome {
+            changed: params.one("changed").parse().unwrap_or_default(),
+            unrouted: params.one("unrouted").parse().unwrap_or_default(),
+        };
+        outcome.notice(Action::parse(params.one("done"))?)
     }
 }

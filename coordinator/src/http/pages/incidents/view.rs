@@ -13,7 +13,8 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::IncidentStatus::{Acknowledged, Open, Resolved};
 
 use crate::api::Viewer;
-use crate::http::pages::params::{Params, link, parse_labels, watched_name};
+use crate::http::pages::filter_form::{parse_labels, watched_name};
+use crate::http::pages::params::{Params, link};
 
 /// The values of `state`. As everywhere in the dashboard, an acknowledged incident is still open.
 pub(super) const STATES: [(&str, &[v1::IncidentStatus]); 4] = [
@@ -44,7 +45,7 @@ impl View {
         Self {
             monitor: match params.one("monitor") {
                 "" => String::new(),
-                reference => watched_name(ctx, reference).unwrap_or_else(|| reference.to_owned()),
+                reference => watched_name(ctx, reference),
             },
             label: params.label_text(),
             // Earlier versions linked to `only=open`.

@@ -7,11 +7,11 @@ use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::plural::counted;
 
 use crate::api::Resources;
+use crate::http::pages::code_spans::CodeSpans;
 
 pub(super) struct Warning {
     pub(super) title: &'static str,
-    /// Code is enclosed in backticks.
-    pub(super) text: String,
+    pub(super) text: CodeSpans,
 }
 
 pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<Warning> {
@@ -28,7 +28,7 @@ pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<
         ("Quorum warning", missing_votes(view, directory)),
     ];
     all.into_iter()
-        .filter_map(|(title, text)| Some(Warning { title, text: text? }))
+        .filter_map(|(title, text)| Some(Warning { title, text: CodeSpans::new(text?) }))
         .collect()
 }
 

@@ -4,10 +4,7 @@
 //! or region is kept, so that it matches nothing and can be removed.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 
-use axum::extract::FromRequestParts;
-use axum::http::request::Parts;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::composed;
@@ -15,7 +12,8 @@ use vigilmon_common::uptime::LATELY;
 
 use super::WORDS;
 use super::order::Sort;
-use crate::http::pages::list::{Asked, Filter, Listed, contains, with_query};
+use crate::http::pages::list::{Filter, Listed, contains};
+use crate::http::pages::params::{Params, with_query};
 use crate::http::pages::uptime;
 
 /// Further label filters are ignored.
@@ -101,70 +99,33 @@ pub(crate) struct OverviewQuery {
     pub(super) page: usize,
 }
 
-impl Default for OverviewQuery {
-    fn default() -> Self {
-        Self {
-            text: String::new(),
-            status: None,
-            labels: Vec::new(),
-            kind: None,
-            region: None,
-            group: None,
-            collapsed: Vec::new(),
-            sort: Sort::default(),
-            period: uptime::LISTED,
-            page: 1,
-        }
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for OverviewQuery {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self::parse(parts.uri.query().unwrap_or_default()))
-    }
-}
-
 impl OverviewQuery {
     /// Parses a query string without its `?`.
     pub(crate) fn parse(query: &str) -> Self {
-        let mut view = Self::default();
-        let mut asked = Asked::default();
-        for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
-            let value: String = value.trim().chars().take(VALUE_MAX).collect();
-            match &*name {
-                _ if value.is_empty() => {}
-                "q" => asked.q = value,
-                "status" => asked.status = value,
-                "page" => asked.page = value,
-                "label" => add(
-                    &mut view.labels,
-                    LabelFilter::parse(&value),
-                    LABEL_FILTERS_MAX,
-                ),
-                "type" => view.kind = Some(value.to_ascii_lowercase()),
-                "region" => view.region = Some(value.to_ascii_lowercase()),
-                "group" => view.group = Some(value),
-                "collapsed" => add(&mut view.collapsed, value, COLLAPSED_MAX),
-                "sort" => view.sort = Sort::parse(&value).unwrap_or_default(),
-                "period" => {
-                    let mut periods = LATELY.iter();
-                    let found = periods.position(|(word, _)| word.eq_ignore_ascii_case(&value));
-                    view.period = found.unwrap_or(uptime::LISTED);
-                }
-                _ => {}
-            }
-        }
-        if view.group.is_none() {
-            view.collapsed.clear();
-        }
-        let filter = Filter::of(&LISTED, &asked);
+        Self::read(&Params::parse(query))
+    }
+
+    pub(crate) fn read(params: &Params) -> Self {
+        let value = |name: &str| params.all(name).last().map(truncated);
+        let labels = params.all("label").map(truncated);
+        let labels = labels.map(|text| LabelFilter::parse(&text));
+        let group = value("group");
+        let collapsed = params.all("collapsed").filter(|_| group.is_some());
+        let collapsed = distinct(collapsed.map(truncated), COLLAPSED_MAX);
+        let period = params.one("period");
+        let period = LATELY.iter().position(|(word, _)| word.eq_ignore_ascii_case(period));
+        let filter = Filter::of(&LISTED, params);
         Self {
             text: filter.text,
             status: filter.status,
+            labels: distinct(labels, LABEL_FILTERS_MAX),
+            kind: value("type").map(|kind| kind.to_ascii_lowercase()),
+            region: value("region").map(|region| region.to_ascii_lowercase()),
+            group,
+            collapsed,
+            sort: Sort::parse(params.one("sort")).unwrap_or_default(),
+            period: period.unwrap_or(uptime::LISTED),
             page: filter.page,
-            ..view
         }
     }
 
@@ -272,11 +233,19 @@ impl OverviewQuery {
     }
 }
 
-/// Adds an item unless it is a duplicate or the list is full.
-fn add<T: PartialEq>(list: &mut Vec<T>, item: T, max: usize) {
-    if list.len() < max && !list.contains(&item) {
-        list.push(item);
+fn truncated(value: &str) -> String {
+    value.chars().take(VALUE_MAX).collect()
+}
+
+/// The first `max` different items.
+fn distinct<T: PartialEq>(items: impl Iterator<Item = T>, max: usize) -> Vec<T> {
+    let mut found = Vec::new();
+    for item in items {
+        if found.len() < max && !found.contains(&item) {
+            found.push(item);
+        }
     }
+    found
 }
 
 #[cfg(test)]

@@ -12,7 +12,8 @@ use crate::api::silence::{create, validate_create};
 use crate::api::{Editor, Object, not_found};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
 use crate::http::pages::form_page::{About, Asking, FILL, Link, of_fields, submit};
-use crate::http::pages::params::{Params, watched_name};
+use crate::http::pages::filter_form::watched_name;
+use crate::http::pages::params::Params;
 use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
 #[rustfmt::skip] // One or two lines per field.
@@ -166,7 +167,7 @@ impl<'a> SilenceForm<'a> {
     /// The form with the monitors and labels that the URL specifies.
     fn begin(&self, params: &Params) -> Response {
         let name = |reference: &str| {
-            watched_name(self.asking.ctx, reference).unwrap_or_else(|| reference.to_owned())
+            watched_name(self.asking.ctx, reference)
         };
         let mut given = Given::default();
         given.set_lines("monitor", params.all("monitor").map(name).collect());

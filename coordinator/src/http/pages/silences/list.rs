@@ -24,7 +24,8 @@ use crate::api::{self, Editor, Resources, Viewer};
 use crate::http::pages::fields::title;
 use crate::http::pages::format::{When, lasting};
 use crate::http::pages::guard::own_path;
-use crate::http::pages::params::{Pager, Params, link};
+use crate::http::pages::list::{self, LONG_PAGE, Pager};
+use crate::http::pages::params::Params;
 use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
 
 /// The number of ended silences that are listed.
@@ -218,7 +219,7 @@ pub(crate) async fn page(
     entries.sort_by_key(Entry::rank);
     let current = entries.partition_point(|entry| entry.phase != Phase::Ended);
     entries.truncate(current + ENDED_MAX);
-    let pager = Pager::new(&params, entries.len(), |page| link(LIST, &[("page", page)]));
+    let shown = list::Window::new(params.page(), LONG_PAGE, entries.len());
     let sections: Vec<Section> = {
         let directory = ctx.resources();
         let section = |entries: &[Entry<'_>]| Section {
@@ -228,14 +229,14 @@ pub(crate) async fn page(
                 .map(|one| Row::of(one, &routing, &directory))
                 .collect(),
         };
-        let phases = pager.select(&entries).chunk_by(|a, b| a.phase == b.phase);
+        let phases = shown.select(&entries).chunk_by(|a, b| a.phase == b.phase);
         phases.map(section).collect()
     };
     let page = SilencesPage {
         frame,
         has_current: current > 0,
         sections,
-        pager,
+        pager: shown.pager(|page| format!("{LIST}?page={page}")),
     };
     wanted.answer(&page.frame, &page, &page.as_main())
 }
