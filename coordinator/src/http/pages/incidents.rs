@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 use std::sync::Arc;
+use std::time::Duration;
 
 use askama::Template;
 use axum::extract::State;
@@ -24,6 +25,8 @@ mod view;
 
 /// Incidents on a page.
 const PAGE: usize = 50;
+/// How often live updates repeat a search of the history while no open incident changes.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
 
 /// An incident in a list.
 pub(super) struct IncidentRow {
@@ -120,8 +123,8 @@ pub(super) async fn page(
     let mut problems = Problems::none();
     let filter = validate(&ctx, &view, &mut problems).await?;
     let (mut found, mut open, mut open_count) = (Vec::new(), Vec::new(), None);
+    let mut version = None;
     if let Some(filter) = filter {
-        found = ctx.find_incidents(&filter, place, PAGE + 1).await?;
         let any_state = IncidentFilter {
             statuses: Vec::new(),
             ..filter.clone()
@@ -131,6 +134,16 @@ pub(super) async fn page(
         open_count = Some(open.len());
         open.retain(|one| place.is_none() && filter.accepts(one.status));
         open.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        // These filters can read the whole history.
+        if !filter.labels.is_empty() || filter.since.is_some() || filter.until.is_some() {
+            let path = view.path(params.one("behind"));
+            let current = live_version(&path, frame.open, &open, ctx.now());
+            if let Some(response) = wanted.unchanged(&frame, &current) {
+                return Ok(response);
+            }
+            version = Some(current);
+        }
+        found = ctx.find_incidents(&filter, place, PAGE + 1).await?;
     }
     let last = found.get(PAGE - 1).filter(|_| found.len() > PAGE);
     let chips = STATES.iter().map(|&(state, _)| Chip {
@@ -165,7 +178,15 @@ pub(super) async fn page(
             view,
         }
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    Ok(wanted.versioned(response, version.as_deref()))
+}
+
+/// Changes with the number of open incidents, with those on the page, and once per [`SEARCH_INTERVAL`].
+fn live_version(path: &str, open_count: usize, shown: &[Arc<Incident>], now: Time) -> String {
+    let row = |one: &Arc<Incident>| format!("{} {} {}", one.id, one.status.as_str(), one.current_reason());
+    let rows: Vec<String> = shown.iter().take(PAGE).map(row).collect();
+    format!("{path} {open_count} {} {}", now.floor(SEARCH_INTERVAL), rows.join("\n"))
 }
 
 /// The filter of a view. `None` if it is invalid, with the reasons in `problems`.

@@ -1,6 +1,6 @@
 //! The list of silences and maintenance windows, and the action that ends one.
 
-use std::collections::HashSet;
+use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::extract::{Path, State};
@@ -12,7 +12,7 @@ use jiff::tz::TimeZone;
 use url::{Position, Url};
 use vigilmon_common::duration;
 use vigilmon_common::fleet::coverage::abbreviated;
-use vigilmon_common::name::Name;
+use vigilmon_common::name::has_labels;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::Watched;
@@ -20,7 +20,7 @@ use vigilmon_common::silence::{End, Schedule, Silence, Window};
 use vigilmon_common::time::Time;
 
 use super::LIST;
-use crate::api::{self, Editor, Resources, Viewer};
+use crate::api::{self, Editor, Viewer};
 use crate::http::pages::fields::title;
 use crate::http::pages::format::{When, lasting};
 use crate::http::pages::guard::own_path;
@@ -126,20 +126,14 @@ struct Row {
 }
 
 impl Row {
-    fn of(entry: &Entry<'_>, routing: &Routing, directory: &Resources) -> Self {
+    fn of(entry: &Entry<'_>, routing: &Routing, watched: &WatchedByName<'_>) -> Self {
         let Entry {
             silence, window, ..
         } = *entry;
-        // A silence can list thousands of names, and `concerns` searches them linearly.
-        let named: HashSet<&str> = silence.monitors.iter().map(Name::as_str).collect();
-        let monitors = directory.monitors().map(|one| Watched::from(&**one));
-        let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
-        let matches: Vec<&str> = monitors
-            .chain(heartbeats)
-            .filter(|one| named.is_empty() || named.contains(one.name.as_str()))
-            .filter(|one| concerns(silence, one.name, one.labels, one.severity))
-            .map(|one| one.name.as_str())
-            .collect();
+        let matches = match entry.phase {
+            Phase::Ended => Vec::new(),
+            Phase::Active | Phase::Upcoming | Phase::Recurring => matching(silence, watched),
+        };
         Self {
             id: silence.id.to_string(),
             name: match silence.is_named() {
@@ -150,7 +144,7 @@ impl Row {
             reason: silence.reason.clone(),
             creator: silence.created_by.clone(),
             scope: silence.scope(routing),
-            lists_matches: !silence.labels.is_empty() || matches.len() < named.len(),
+            lists_matches: !silence.labels.is_empty() || matches.len() < silence.monitors.len(),
             matches: abbreviated(matches),
             recurrence: recurrence(&silence.schedule),
             starts: When::at(window.starts_at),
@@ -158,6 +152,27 @@ impl Row {
             length: lasting(window.ends_at.since(window.starts_at)),
             clock_change: entry.has_clock_change().then(|| silence.time_zone.clone()),
         }
+    }
+}
+
+type WatchedByName<'a> = BTreeMap<&'a str, Watched<'a>>;
+
+/// The names of the monitors and heartbeats that a silence matches. A silence without names and labels
+/// does not list them, so the first one is enough.
+fn matching<'a>(silence: &Silence, watched: &WatchedByName<'a>) -> Vec<&'a str> {
+    // `concerns` is slow for a mismatch, because it collects the differences.
+    let matched = |one: &Watched<'a>| {
+        let is_match = has_labels(one.labels, &silence.labels)
+            && concerns(silence, one.name, one.labels, one.severity);
+        is_match.then_some(one.name.as_str())
+    };
+    if !silence.monitors.is_empty() {
+        let named = silence.monitors.iter();
+        named.filter_map(|name| matched(watched.get(name.as_str())?)).collect()
+    } else if silence.labels.is_empty() {
+        watched.values().find_map(matched).into_iter().collect()
+    } else {
+        watched.values().filter_map(matched).collect()
     }
 }
 
@@ -222,11 +237,15 @@ pub(crate) async fn page(
     let shown = list::Window::new(params.page(), LONG_PAGE, entries.len());
     let sections: Vec<Section> = {
         let directory = ctx.resources();
+        let monitors = directory.monitors().map(|one| Watched::from(&**one));
+        let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
+        let watched = monitors.chain(heartbeats).map(|one| (one.name.as_str(), one));
+        let watched: WatchedByName<'_> = watched.collect();
         let section = |entries: &[Entry<'_>]| Section {
             phase: entries[0].phase,
             rows: entries
                 .iter()
-                .map(|one| Row::of(one, &routing, &directory))
+                .map(|one| Row::of(one, &routing, &watched))
                 .collect(),
         };
         let phases = shown.select(&entries).chunk_by(|a, b| a.phase == b.phase);
