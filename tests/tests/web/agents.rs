@@ -2,23 +2,20 @@
 
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::process::Plan;
+use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::{programs, wait};
 
-use crate::dashboard::{SOON, fits, sign_in};
+use crate::dashboard::{fits, sign_in, wait_for_text};
 
 #[test]
 fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
     let up = Up::start(&Options::coordinator());
     let browser = Browser::start();
-    let wait_for = |selector: &str, text: &str| {
-        wait::until_true(text, SOON, || browser.text(selector).contains(text));
-    };
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/new/agent?region=eu"));
     fits(&browser, "the form");
     browser.press("#form button");
-    wait_for("#enrollment", "Waiting for the agent");
+    wait_for_text(&browser, "#enrollment", "Waiting for the agent");
     fits(&browser, "the commands");
 
     let command = browser.text("#shell-command");
@@ -26,16 +23,20 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
     let (name, token) = variable.split_once('=').unwrap();
     let plan = Plan::new(programs::vigilmon("vigilmon-agent")).env(name, token);
     let _agent = plan.start(&up.folder().join("agent.log"));
-    wait_for("#enrollment", "Connected");
+    wait_for_text(&browser, "#enrollment", "Connected");
     assert_eq!(browser.text("#shell-command"), command);
 
     browser.press("#enrollment a");
-    wait_for("h1", "1 agent connected");
+    wait_for_text(&browser, "h1", "1 agent connected");
     browser.press(".agents summary");
-    wait_for(".agents form", "No other agent is connected in eu");
+    wait_for_text(
+        &browser,
+        ".agents form",
+        "No other agent is connected in eu",
+    );
     fits(&browser, "the confirmation");
     browser.press(".agents form button");
-    wait_for(".agents .pill", "revoked");
+    wait_for_text(&browser, ".agents .pill", "revoked");
     fits(&browser, "a revoked agent");
 
     browser.open(&up.url("/settings/diagnostics"));

@@ -212,20 +212,31 @@ fn no_page_below_a_path_leads_or_reaches_out_of_it() {
     assert_eq!(outside, expected.into());
 }
 
+/// A URL with only the names of its parameters. Their values have hundreds of combinations.
+fn without_values(url: &str) -> String {
+    let parts = url.split('&');
+    let names = parts.map(|part| part.split_once('=').map_or(part, |(name, _)| name));
+    names.collect::<Vec<_>>().join("&")
+}
+
 /// Visits every page that can be reached below `prefix`, and fails unless the titles are among them.
 /// Returns the links that lead elsewhere.
 fn crawl(scene: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTreeSet<String> {
     let start = scene.url(&format!("{prefix}/"));
     let mut left = BTreeSet::from([start.clone(), format!("{start}monitors/none")]);
     let (mut seen, mut outside) = (BTreeMap::new(), BTreeSet::new());
+    let mut visited = BTreeSet::new();
     while let Some(page) = left.pop_first() {
         if !page.starts_with(&start) {
             outside.insert(page);
             continue;
         }
-        let pages = leads_to(scene, browser, &page);
+        // The browser would save a download in the home directory.
+        if page.contains(".csv") || !visited.insert(without_values(&page)) {
+            continue;
+        }
+        left.extend(leads_to(scene, browser, &page));
         seen.insert(page, browser.text("h1"));
-        left.extend(pages.into_iter().filter(|page| !seen.contains_key(page)));
     }
     let in_every_project = ["New heartbeat", "Members", "Audit log", "Not found"];
     for title in titles.iter().chain(&in_every_project) {

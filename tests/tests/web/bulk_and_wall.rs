@@ -4,22 +4,11 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
-use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits};
+use crate::dashboard::{fits, wait_for, wait_for_text};
 use crate::heartbeats::fill;
 
 const EMAIL: &str = "wall@example.com";
-
-#[track_caller]
-fn wait_for(browser: &Browser, condition: &str) {
-    wait::until_true(condition, SOON, || browser.eval(condition) == true);
-}
-
-#[track_caller]
-fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
-    wait::until_true(text, SOON, || browser.text(selector).contains(text));
-}
 
 fn checkbox(name: &str) -> String {
     format!("[aria-label=\"Select {name}\"]")

@@ -23,6 +23,18 @@ pub(crate) fn sign_in(up: &Up, browser: &Browser, more: &[&str]) -> String {
     link.trim().to_owned()
 }
 
+/// Waits for a script expression to be true. It must tolerate a page that is still loading.
+#[track_caller]
+pub(crate) fn wait_for(browser: &Browser, expression: &str) {
+    wait::until_true(expression, SOON, || browser.eval(expression) == true);
+}
+
+#[track_caller]
+pub(crate) fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
+    let what = format!("`{selector}` shows `{text}`");
+    wait::until_true(&what, SOON, || browser.text(selector).contains(text));
+}
+
 fn verdict_is(browser: &Browser, what: &str) -> bool {
     browser.text("h1") == what
 }

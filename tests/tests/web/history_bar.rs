@@ -46,6 +46,9 @@ fn a_segment_shows_its_details_by_keyboard_and_pointer_across_live_updates() {
     press_keys(&browser, &["End"]);
     let time = browser.text("[role=tooltip] .quiet");
     assert!(time.contains(':'), "{time}");
+    // Unlike the text of the tooltip, this does not change at midnight.
+    let selected_time = format!("+{BAR}.dataset.start + {BAR}.dataset.step * {BAR}.ariaValueNow");
+    let selected = browser.eval(&selected_time);
     wait::until_true("a live update adds a segment", SOON, || {
         browser.eval(&format!("+{BAR}.ariaValueNow < +{BAR}.ariaValueMax")) == true
     });
@@ -53,7 +56,7 @@ fn a_segment_shows_its_details_by_keyboard_and_pointer_across_live_updates() {
         browser.eval(&format!("document.activeElement === {BAR}")),
         true
     );
-    assert_eq!(browser.text("[role=tooltip] .quiet"), time);
+    assert_eq!(browser.eval(&selected_time), selected);
 
     for (width, dark) in [(390, true), (1280, false)] {
         browser.show_as(width, dark);

@@ -5,7 +5,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits, sign_in};
+use crate::dashboard::{SOON, fits, sign_in, wait_for, wait_for_text};
 
 const REGIONS: &str = "af-south,ap-east,ap-south,eu-north,eu-west,us-east,us-west";
 
@@ -40,9 +40,11 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
             && browser.text(".figures").contains("median of regions")
             && !browser.text(".warnings").contains("no vote")
     });
-    let bottom = browser
-        .eval("document.querySelector('.trend:last-child svg').getBoundingClientRect().bottom");
-    assert!(bottom.as_f64().unwrap() <= 800.0, "{bottom}");
+    // On a loaded machine, a warning about a late vote can push the charts down for a moment.
+    wait_for(
+        &browser,
+        "document.querySelector('.trend:last-child svg').getBoundingClientRect().bottom <= 800",
+    );
     assert!(browser.text(".figures").contains("Detection time"));
     assert!(browser.text(".warnings").contains("set failures to 3"));
     assert_eq!(browser.text(".description"), "Takes orders");
@@ -54,19 +56,17 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     );
 
     browser.press("form[action$='/silence'] button");
-    wait::until_true("the silence is shown", SOON, || {
-        browser.text(".silences").contains("shop")
-    });
+    wait_for_text(&browser, ".silences", "shop");
     browser.press("#delete summary");
     fits(&browser, "the monitor page");
     browser.press("#delete summary");
 
     site.behave_in("us-east", Behaviour::status(503));
     site.behave_in("ap-east", Behaviour::status(403));
-    wait::until_true("an incident opens", SOON, || {
-        browser.text(".lead").contains("View incident")
-    });
-    browser.press(".lead a");
+    wait_for_text(&browser, ".lead", "View incident");
+    // A click could miss the link, which moves whenever the reason before it changes.
+    let incident = browser.eval("document.querySelector('.lead a').href");
+    browser.open(incident.as_str().unwrap());
     wait::until_true("both failures are compared with the rest", SOON, || {
         let marks = "[...document.querySelectorAll('mark')].map(it => it.textContent).join()";
         let marks = browser.eval(marks);

@@ -4,14 +4,8 @@ use serde_json::json;
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits, sign_in};
-
-#[track_caller]
-fn wait_for(browser: &Browser, condition: &str) {
-    wait::until_true(condition, SOON, || browser.eval(condition) == true);
-}
+use crate::dashboard::{fits, sign_in, wait_for};
 
 fn choose(browser: &Browser, menu: &str, value: &str) {
     browser.press(&format!("#{menu} option[value='{value}']"));

@@ -5,24 +5,8 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, sign_in};
+use crate::dashboard::{SOON, fits, sign_in, wait_for_text};
 use crate::heartbeats::fill;
-
-fn assert_accessible(browser: &Browser) {
-    for (width, dark) in [(390, true), (1280, false)] {
-        browser.show_as(width, dark);
-        let page = (browser.eval("location.href"), width);
-        assert_eq!(browser.accessibility_findings(), [""; 0], "{page:?}");
-        let overflows = browser.eval("document.documentElement.scrollWidth > innerWidth");
-        assert_eq!(overflows, false, "{page:?}");
-    }
-}
-
-fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
-    wait::until_true(&format!("{selector} shows {text}"), SOON, || {
-        browser.text(selector).contains(text)
-    });
-}
 
 #[test]
 fn an_outage_is_found_in_the_report_and_silenced() {
@@ -39,10 +23,10 @@ fn an_outage_is_found_in_the_report_and_silenced() {
 
     browser.open(&up.url("/reports/uptime"));
     wait_for_text(&browser, ".report .affected", name);
-    assert_accessible(&browser);
+    fits(&browser, "the report");
     browser.press(".report td a");
     wait_for_text(&browser, ".incidents", name);
-    assert_accessible(&browser);
+    fits(&browser, "the incident list");
 
     // Selecting a period replaces the dates of the report.
     browser.press("#period option[value='7d']");
@@ -62,14 +46,14 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     browser.open(&up.url(&format!("/new/silence?monitor={name}")));
     let zone = browser.eval("Intl.DateTimeFormat().resolvedOptions().timeZone");
     assert_eq!(browser.eval("document.getElementById('tz').value"), zone);
-    assert_accessible(&browser);
+    fits(&browser, "the silence form");
     fill(&browser, &[("for", "2h"), ("reason", "migration")]);
     browser.press(".kinds a[data-takes-along]");
     wait_for_text(&browser, "h1", "New maintenance window");
     fill(&browser, &[("name", "warehouse")]);
     browser.press("#form button.main");
     wait_for_text(&browser, ".silence-list", "migration");
-    assert_accessible(&browser);
+    fits(&browser, "the silence list");
 
     browser.open(&up.url("/heartbeats?q=nightly"));
     browser.press(".silences button");

@@ -11,7 +11,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::PASSWORD;
 use vigilmon_tests::{namespaces, wait};
 
-use crate::dashboard::SOON;
+use crate::dashboard::{SOON, wait_for_text};
 use crate::forms::heading_is;
 use crate::heartbeats::{add, fill, status_is};
 
@@ -44,7 +44,7 @@ impl Scene {
         fill(&browser, &[("password", PASSWORD), ("project", project)]);
         browser.press("button.main");
         path_is(&browser, &format!("/projects/{project}/"));
-        shows(&browser, ".empty", "No monitors yet");
+        wait_for_text(&browser, ".empty", "No monitors yet");
         assert!(!browser.text("main").contains("vigilmon "), "needs no CLI");
         browser
     }
@@ -89,7 +89,7 @@ fn a_new_user_signs_up_is_alerted_reaches_the_limit_and_invites_a_colleague() {
     }
     the_colleague_is_invited_and_joins(&scene, &owner, &colleague);
     colleague.open(&incident);
-    shows(&colleague, "h1", "app-report");
+    wait_for_text(&colleague, "h1", "app-report");
     a_token_stays_visible_during_live_updates(&scene, &owner);
     assert_eq!(owner.errors(), [""; 0]);
     the_sixth_monitor_is_rejected(&scene, &owner);
@@ -114,7 +114,7 @@ fn a_monitor_and_a_channel_are_added(scene: &Scene, browser: &Browser) {
     browser.press("#form button.main");
     heading_is(browser, "me");
     browser.press("form[action$='/test'] button");
-    shows(browser, ".deliveries", "sent");
+    wait_for_text(browser, ".deliveries", "sent");
 }
 
 fn a_heartbeat_fails_and_recovers(scene: &Scene, browser: &Browser) {
@@ -146,7 +146,7 @@ fn an_outage_is_reported_and_acknowledged(scene: &Scene, browser: &Browser) -> S
     browser.press("button");
     heading_is(browser, "Acknowledged: app-report");
     browser.press(".ways a");
-    shows(browser, ".ledger", "link in me");
+    wait_for_text(browser, ".ledger", "link in me");
     assert_eq!(browser.eval("location.href"), incident);
     incident.to_owned()
 }
@@ -167,7 +167,7 @@ fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague:
     heading_is(owner, "Members");
     fill(owner, &[("email", COLLEAGUE), ("role", "editor")]);
     owner.press("#invite button");
-    shows(owner, ".records", "invited");
+    wait_for_text(owner, ".records", "invited");
     assert!(!owner.text("main").contains("/account/join/"));
     assert_eq!(owner.accessibility_findings(), [""; 0]);
     colleague.open(&scene.url("/"));
@@ -176,17 +176,17 @@ fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague:
     colleague.open(&scene.mail.link_to(COLLEAGUE, 1));
     colleague.press("button.main");
     path_is(colleague, "/projects/shop/");
-    shows(colleague, ".monitors", "app-report");
+    wait_for_text(colleague, ".monitors", "app-report");
     colleague.press(".switcher summary");
     assert_eq!(colleague.accessibility_findings(), [""; 0]);
     colleague.press(".switcher a[href$='/projects/blog/']");
-    shows(colleague, ".empty", "No monitors yet");
+    wait_for_text(colleague, ".empty", "No monitors yet");
 }
 
 fn a_token_stays_visible_during_live_updates(scene: &Scene, browser: &Browser) {
     browser.open(&scene.url("/settings/tokens"));
     browser.press("#create button");
-    shows(browser, "#made-secret", "vtk_");
+    wait_for_text(browser, "#made-secret", "vtk_");
     assert_eq!(browser.accessibility_findings(), [""; 0]);
     let cli = scene.up.cli();
     cli.ok(&[
@@ -200,7 +200,7 @@ fn a_token_stays_visible_during_live_updates(scene: &Scene, browser: &Browser) {
         "second",
     ]);
     cli.ok(&["--project", "shop", "monitor", "pause", "app"]);
-    shows(browser, ".records", "second");
+    wait_for_text(browser, ".records", "second");
     assert!(browser.text("#made-secret").starts_with("vtk_"));
 }
 
@@ -210,19 +210,13 @@ fn the_sixth_monitor_is_rejected(scene: &Scene, browser: &Browser) {
         heading_is(browser, name);
     }
     scene.submit_monitor(browser, "sixth");
-    shows(browser, ".problem", "limit of 5 monitors");
+    wait_for_text(browser, ".problem", "limit of 5 monitors");
     browser.open(&scene.url("/settings/plan"));
-    shows(browser, ".usage li", "5 of 5");
+    wait_for_text(browser, ".usage li", "5 of 5");
     assert_eq!(browser.accessibility_findings(), [""; 0]);
 }
 
 #[track_caller]
 fn path_is(browser: &Browser, path: &str) {
     wait::until_true(path, SOON, || browser.eval("location.pathname") == path);
-}
-
-#[track_caller]
-fn shows(browser: &Browser, selector: &str, text: &str) {
-    let what = format!("`{selector}` shows `{text}`");
-    wait::until_true(&what, SOON, || browser.text(selector).contains(text));
 }

@@ -7,7 +7,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{PAGE_WITHIN, SOON};
+use crate::dashboard::{PAGE_WITHIN, SOON, wait_for};
 
 const PAGE: &str = "status_pages:
   - name: acme
@@ -101,11 +101,6 @@ fn a_badge_loads_in_a_page_of_another_origin_and_the_summary_answers_it() {
     wait::until_true("the summary is read", SOON, || {
         browser.eval("window.title ?? null") == "Acme"
     });
-}
-
-/// Waits for a script expression to be true. It must tolerate a page that is still loading.
-fn wait_for(browser: &Browser, expression: &str) {
-    wait::until_true(expression, SOON, || browser.eval(expression) == true);
 }
 
 fn open_page(up: &Up, language: &str) -> Browser {

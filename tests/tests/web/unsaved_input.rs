@@ -6,7 +6,7 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits, sign_in};
+use crate::dashboard::{SOON, fits, sign_in, wait_for_text};
 use crate::heartbeats::fill;
 
 const TEXT: &str = "Half a sentence about";
@@ -27,10 +27,6 @@ fn start() -> (Up, Browser, String) {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     (up, browser, ping.trim().to_owned())
-}
-
-fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
-    wait::until_true(text, SOON, || browser.text(selector).contains(text));
 }
 
 fn value(browser: &Browser, selector: &str) -> serde_json::Value {

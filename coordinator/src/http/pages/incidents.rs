@@ -14,8 +14,8 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
-use super::format::{When, lasting};
 use super::filter_form::{FilterErrors, suggested_labels, suggested_names};
+use super::format::{When, lasting};
 use super::params::Params;
 use super::uptime::SPANS as PERIOD_NAMES;
 use super::{Frame, PageResult, Pages, Wanted};
@@ -184,9 +184,20 @@ pub(super) async fn page(
 
 /// Changes with the number of open incidents, with those on the page, and once per [`SEARCH_INTERVAL`].
 fn live_version(path: &str, open_count: usize, shown: &[Arc<Incident>], now: Time) -> String {
-    let row = |one: &Arc<Incident>| format!("{} {} {}", one.id, one.status.as_str(), one.current_reason());
+    let row = |one: &Arc<Incident>| {
+        format!(
+            "{} {} {}",
+            one.id,
+            one.status.as_str(),
+            one.current_reason()
+        )
+    };
     let rows: Vec<String> = shown.iter().take(PAGE).map(row).collect();
-    format!("{path} {open_count} {} {}", now.floor(SEARCH_INTERVAL), rows.join("\n"))
+    format!(
+        "{path} {open_count} {} {}",
+        now.floor(SEARCH_INTERVAL),
+        rows.join("\n")
+    )
 }
 
 /// The filter of a view. `None` if it is invalid, with the reasons in `problems`.

@@ -276,7 +276,9 @@ impl Around {
             // A status that nothing has is not offered, but for the one that is shown.
             chips: chips.filter(|chip| chip.count > 0 || chip.here).collect(),
             exist: selected.exist,
-            pager: selected.window.pager(|page| filter.path(filter.status, page)),
+            pager: selected
+                .window
+                .pager(|page| filter.path(filter.status, page)),
         }
     }
 }

@@ -62,4 +62,3 @@ pub(super) fn with_query(path: &str, query: &str) -> String {
         _ => format!("{path}?{query}"),
     }
 }
-

@@ -16,8 +16,8 @@ use vigilmon_common::uptime::report::{Month, RETENTION, Totals, worst_first};
 use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
-use super::format::{When, lasting};
 use super::filter_form::{FilterErrors, parse_labels, suggested_labels};
+use super::format::{When, lasting};
 use super::list::{LONG_PAGE, Pager, Window, contains};
 use super::params::{Params, link};
 use super::{Frame, PageResult, Pages, Wanted, see_other, unprocessable};

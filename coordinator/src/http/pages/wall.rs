@@ -27,7 +27,14 @@ mod board;
 use board::{Entry, State, Tile};
 
 /// The state for each rank of the overview.
-const MONITOR_STATES: [State; WORDS.len()] = [State::Down, State::Failing, State::Degraded, State::Unknown, State::Up, State::Paused];
+const MONITOR_STATES: [State; WORDS.len()] = [
+    State::Down,
+    State::Failing,
+    State::Degraded,
+    State::Unknown,
+    State::Up,
+    State::Paused,
+];
 
 /// A monitor or heartbeat with a problem.
 struct Card {

@@ -28,7 +28,12 @@ pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<
         ("Quorum warning", missing_votes(view, directory)),
     ];
     all.into_iter()
-        .filter_map(|(title, text)| Some(Warning { title, text: CodeSpans::new(text?) }))
+        .filter_map(|(title, text)| {
+            Some(Warning {
+                title,
+                text: CodeSpans::new(text?),
+            })
+        })
         .collect()
 }
 

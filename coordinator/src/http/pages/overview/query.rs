@@ -113,7 +113,9 @@ impl OverviewQuery {
         let collapsed = params.all("collapsed").filter(|_| group.is_some());
         let collapsed = distinct(collapsed.map(truncated), COLLAPSED_MAX);
         let period = params.one("period");
-        let period = LATELY.iter().position(|(word, _)| word.eq_ignore_ascii_case(period));
+        let period = LATELY
+            .iter()
+            .position(|(word, _)| word.eq_ignore_ascii_case(period));
         let filter = Filter::of(&LISTED, params);
         Self {
             text: filter.text,

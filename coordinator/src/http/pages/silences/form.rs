@@ -11,8 +11,8 @@ use super::LIST;
 use crate::api::silence::{create, validate_create};
 use crate::api::{Editor, Object, not_found};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
-use crate::http::pages::form_page::{About, Asking, FILL, Link, of_fields, submit};
 use crate::http::pages::filter_form::watched_name;
+use crate::http::pages::form_page::{About, Asking, FILL, Link, of_fields, submit};
 use crate::http::pages::params::Params;
 use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
@@ -166,9 +166,7 @@ impl<'a> SilenceForm<'a> {
 
     /// The form with the monitors and labels that the URL specifies.
     fn begin(&self, params: &Params) -> Response {
-        let name = |reference: &str| {
-            watched_name(self.asking.ctx, reference)
-        };
+        let name = |reference: &str| watched_name(self.asking.ctx, reference);
         let mut given = Given::default();
         given.set_lines("monitor", params.all("monitor").map(name).collect());
         given.set_lines("labels", params.all("label").map(str::to_owned).collect());

@@ -168,7 +168,9 @@ fn matching<'a>(silence: &Silence, watched: &WatchedByName<'a>) -> Vec<&'a str> 
     };
     if !silence.monitors.is_empty() {
         let named = silence.monitors.iter();
-        named.filter_map(|name| matched(watched.get(name.as_str())?)).collect()
+        named
+            .filter_map(|name| matched(watched.get(name.as_str())?))
+            .collect()
     } else if silence.labels.is_empty() {
         watched.values().find_map(matched).into_iter().collect()
     } else {
@@ -239,7 +241,9 @@ pub(crate) async fn page(
         let directory = ctx.resources();
         let monitors = directory.monitors().map(|one| Watched::from(&**one));
         let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
-        let watched = monitors.chain(heartbeats).map(|one| (one.name.as_str(), one));
+        let watched = monitors
+            .chain(heartbeats)
+            .map(|one| (one.name.as_str(), one));
         let watched: WatchedByName<'_> = watched.collect();
         let section = |entries: &[Entry<'_>]| Section {
             phase: entries[0].phase,
