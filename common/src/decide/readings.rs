@@ -13,7 +13,7 @@ use crate::time::Time;
 /// The latest measurements of a monitor.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Readings {
-    /// The median over the regions whose latest check passed. `None` while down or paused.
+    /// The median over the regions whose latest check passed. `None` during an outage or a pause.
     pub response_time: Option<Duration>,
     /// The earliest expiry among the certificates that the agents saw.
     pub certificate_expires_at: Option<Time>,
@@ -117,7 +117,9 @@ impl MonitorState {
     }
 
     fn response_time(&self, now: Time) -> Option<Duration> {
-        if matches!(self.status, Status::Down | Status::Paused) {
+        // Checks can pass while flapping keeps an incident open.
+        let is_down = self.status == Status::Down && self.failing_since.is_some();
+        if is_down || self.status == Status::Paused {
             return None;
         }
         // For each region, the start of its latest passed check and the duration in microseconds.

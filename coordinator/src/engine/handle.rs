@@ -35,6 +35,7 @@ pub use answers::{CheckRow, CheckTarget};
 pub(crate) use door::HandedOver;
 pub(crate) use observe::ProjectSummary;
 pub use past::IncidentPlace;
+pub(crate) use recent_history::MonitorHistory;
 pub use status_pages::Standing;
 pub use uptime::{UptimeLately, Watched};
 

@@ -96,7 +96,8 @@ fn selected_monitors_are_paused_resumed_silenced_and_deleted() {
     assert_eq!(silences[0]["monitors"], json!(["api", "web"]));
     assert_eq!(silences[0]["reason"], "deploy");
 
-    let confirmation = submit(&editor, "delete", &both, &[]).expect(200);
+    let form = format!("/monitors?do=delete&monitor={api}&monitor={web}&view=q%3Da&sure=yes");
+    let confirmation = editor.get(&form).expect(200);
     confirmation
         .shows(">api</li>")
         .shows("cannot be undone")
@@ -108,6 +109,8 @@ fn selected_monitors_are_paused_resumed_silenced_and_deleted() {
         .shows("Deleted 1 monitor.")
         .shows(&format!("`{web}` does not exist"));
     assert_eq!(cli.rows(&["monitor", "list"]).len(), 1);
+
+    assert_eq!(editor.get(&form).location(), Some("/?q=a"));
 
     // Without monitors, a silence would match everything.
     let fields = [("sure", "yes"), ("for", "1h")];

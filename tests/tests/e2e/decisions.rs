@@ -38,6 +38,11 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
     }
     let shown = scene.cli.ok(&["monitor", "show", "site"]);
     assert!(shown.contains("flapping: up since"), "{shown}");
+    let page = Visitor::operator(&scene.up)
+        .get("/monitors/site")
+        .expect(200);
+    page.shows(" UTC; the incident resolves at ")
+        .shows("median of regions");
     assert!(
         scene
             .cli

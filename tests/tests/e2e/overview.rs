@@ -125,6 +125,13 @@ fn monitors_are_filtered_sorted_and_marked() {
     let expiring = "certificate expires in 5 days";
     assert_eq!(texts(&page, "class=\"tag"), ["silenced", expiring]);
     assert_eq!(texts(&page, "<small"), ["30 days"; 5]);
+    wait::until_a_command_says("all regions report the failure", SOON, || {
+        get("").contains("Service Unavailable — all regions")
+    });
+    assert!(!page.contains("silences are active"));
+    up.cli()
+        .ok(&["silence", "add", "--monitor", "mail", "--for", "2h"]);
+    assert!(get("").contains("<summary>2 silences are active</summary>"));
     assert_eq!(texts(&get("period=7d"), "<small"), ["7 days"; 5]);
     assert!(get("sort=certificate").contains("certificate expires in 200 days"));
 

@@ -116,7 +116,12 @@ fn one_region_that_fails_alone_is_shown_as_that() {
     wait::until_true("the page says so", SOON, || {
         verdict_is(&browser, "All monitors are failing in some regions")
     });
-    assert!(browser.text(".monitors .why").contains("US-East, 1 of 3"));
+    assert!(
+        browser
+            .text(".monitors .why")
+            .contains("1 of 3 regions: US-East")
+    );
+    assert_eq!(browser.text(".monitors .pill"), "failing");
     let said = up.cli().ok(&["demo", "fix"]);
     assert_eq!(said.trim(), "the site is healthy");
     wait::until_true("the page says so", SOON, || {

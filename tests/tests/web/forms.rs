@@ -27,7 +27,7 @@ fn whoever_follows_a_tutorial_in_the_browser_is_told_of_an_outage_and_its_end() 
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
 
-    assert!(browser.text(".empty").contains("No monitors yet"));
+    assert!(browser.text(".empty").contains("First steps"));
     browser.press(".empty .button");
     heading_is(&browser, "New monitor");
     fill(&browser, &[("name", "typed before")]);

@@ -64,6 +64,12 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     site.behave_in("us-east", Behaviour::status(503));
     site.behave_in("ap-east", Behaviour::status(403));
     wait_for_text(&browser, ".lead", "View incident");
+    wait_for_text(&browser, ".lead", "503 Service Unavailable");
+    wait_for_text(&browser, ".failures", "checks since");
+    wait_for(
+        &browser,
+        "document.querySelector('.lead time').textContent.startsWith('for ')",
+    );
     // A click could miss the link, which moves whenever the reason before it changes.
     let incident = browser.eval("document.querySelector('.lead a').href");
     browser.open(incident.as_str().unwrap());

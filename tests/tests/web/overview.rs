@@ -43,6 +43,15 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
         "document.querySelectorAll('.monitors > li').length === 6",
     );
     assert_eq!(browser.eval("location.search"), "?label=team%3Dweb");
+    let view = "[location.search, document.getElementById('label-0').value, \
+                document.querySelectorAll('.monitors > li').length].join()";
+    browser.eval("history.back()");
+    wait_for(&browser, &format!("{view} === ',,16'"));
+    browser.eval("history.forward()");
+    wait_for(
+        &browser,
+        &format!("{view} === '?label=team%3Dweb,team=web,6'"),
+    );
     choose(&browser, "label-0", "");
     choose(&browser, "period", "7d");
     choose(&browser, "group", "team");
@@ -80,5 +89,13 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
     let open = "[...document.querySelectorAll('.group')].map(group => group.open)";
     assert_eq!(browser.eval(open), json!([true, false, true, true]));
     fits(&browser, view);
+
+    browser.show_as(390, false);
+    browser.open(&up.url("/"));
+    let has_menus = "document.getElementById('sort').checkVisibility()";
+    assert_eq!(browser.eval(has_menus), false);
+    browser.eval("document.querySelector('#show-menus summary').focus()");
+    browser.type_keys("\u{e007}");
+    wait_for(&browser, has_menus);
     assert_eq!(browser.errors(), [""; 0]);
 }

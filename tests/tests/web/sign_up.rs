@@ -44,7 +44,7 @@ impl Scene {
         fill(&browser, &[("password", PASSWORD), ("project", project)]);
         browser.press("button.main");
         path_is(&browser, &format!("/projects/{project}/"));
-        wait_for_text(&browser, ".empty", "No monitors yet");
+        wait_for_text(&browser, ".empty", "First steps");
         assert!(!browser.text("main").contains("vigilmon "), "needs no CLI");
         browser
     }
@@ -180,7 +180,7 @@ fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague:
     colleague.press(".switcher summary");
     assert_eq!(colleague.accessibility_findings(), [""; 0]);
     colleague.press(".switcher a[href$='/projects/blog/']");
-    wait_for_text(colleague, ".empty", "No monitors yet");
+    wait_for_text(colleague, ".empty", "First steps");
 }
 
 fn a_token_stays_visible_during_live_updates(scene: &Scene, browser: &Browser) {

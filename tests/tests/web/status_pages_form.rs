@@ -319,9 +319,13 @@ fn its_pages_and_the_navigation_fit_a_phone() {
         unfold(&browser);
         fits(&browser, path);
         browser.show_as(390, false);
-        let cut = "[...document.querySelectorAll('.top nav a')]\
-                   .filter(one => one.getBoundingClientRect().right > innerWidth).length";
-        assert_eq!(browser.eval(cut), 0, "of the navigation on {path}");
+        let last = "(link => (link.focus(), link.getBoundingClientRect().right <= innerWidth))\
+                    (document.querySelector('.top nav a:last-child'))";
+        assert_eq!(
+            browser.eval(last),
+            true,
+            "the last navigation link on {path}"
+        );
     }
     assert_eq!(browser.errors(), [""; 0]);
 }

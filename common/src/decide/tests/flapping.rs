@@ -66,6 +66,13 @@ fn one_down_vote_begins_the_hold_anew_and_is_no_downtime() {
 }
 
 #[test]
+fn a_monitor_has_a_response_time_during_the_hold() {
+    let world = flapping();
+    assert_eq!(world.status(), Status::Down);
+    assert!(world.state.readings(world.now).response_time.is_some());
+}
+
+#[test]
 fn narrowing_waits_as_well() {
     let mut world = flapping();
     world.pass_seeing(secs(30), &[down(), down(), down()]);

@@ -18,7 +18,6 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::project::quota::Usage;
-use vigilmon_common::recent_history::Segment;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
@@ -26,9 +25,9 @@ use vigilmon_common::uptime::{Span, Uptime};
 use super::{Resources, Viewer};
 use crate::api::{Object, Result, not_found};
 use crate::engine::{
-    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorReadings,
-    MonitorStatuses, PublicPage, Standing, StreamPermit, Throttled, UptimeLately, Waiting,
-    WatchError, Watched, Watcher,
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorHistory,
+    MonitorReadings, MonitorStatuses, PublicPage, Standing, StreamPermit, Throttled, UptimeLately,
+    Waiting, WatchError, Watched, Watcher,
 };
 use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -83,7 +82,7 @@ impl Viewer {
     delegate! {
         pub(crate) async fn view(monitor: MonitorId) -> Result<View, CommandError>;
         pub(crate) async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
-        pub(crate) async fn recent_history(of: &[MonitorId]) -> Result<HashMap<MonitorId, Vec<Segment>>, CommandError>;
+        pub(crate) async fn recent_history(of: &[MonitorId]) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError>;
         pub(crate) async fn heartbeat_views(of: Option<Vec<MonitorId>>)
             -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
         pub(crate) async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;

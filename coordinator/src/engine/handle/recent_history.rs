@@ -14,17 +14,25 @@ use crate::engine::owner::histories;
 use crate::engine::statuses::MonitorReadings;
 use crate::engine::uptime::of_monitor;
 
+/// The segments of a monitor since its creation, oldest first.
+#[derive(Default)]
+pub(crate) struct MonitorHistory {
+    pub(crate) segments: Vec<Segment>,
+    /// How many of the first segments are derived from the uptime log.
+    pub(crate) reconstructed: usize,
+}
+
 impl Handle {
     /// The response time and certificate expiry of each monitor that has either.
     pub(crate) fn readings(&self) -> &MonitorReadings {
         &self.project.readings
     }
 
-    /// The segments of each of these monitors since its creation, oldest first.
+    /// The history of each of these monitors.
     pub(crate) async fn recent_history(
         &self,
         of: &[MonitorId],
-    ) -> Result<HashMap<MonitorId, Vec<Segment>>, CommandError> {
+    ) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError> {
         let histories = histories(&self.owners, of).await?;
         let now = self.context.clock.now();
         let segments = |(id, mut history): (MonitorId, RecentHistory)| {
@@ -33,7 +41,16 @@ impl Handle {
             self.fill_from_uptime(id, created, &mut history, now);
             let mut segments = history.segments(now);
             segments.retain(|it| it.span.to > created || it.state != SegmentState::NoData);
-            Some((id, segments))
+            let reconstructed = history.unrecorded(now).map_or(0, |unrecorded| {
+                segments.partition_point(|it| it.span.to <= unrecorded.to)
+            });
+            Some((
+                id,
+                MonitorHistory {
+                    segments,
+                    reconstructed,
+                },
+            ))
         };
         Ok(histories.into_iter().filter_map(segments).collect())
     }

@@ -3,10 +3,15 @@
 use vigilmon_common::recent_history::{Segment, SegmentState};
 
 use super::*;
+use crate::engine::MonitorHistory;
 use crate::engine::uptime::mark;
 
 impl World {
     async fn segments(&self) -> Vec<Segment> {
+        self.recent_history().await.segments
+    }
+
+    async fn recent_history(&self) -> MonitorHistory {
         let histories = self.scene.engine.recent_history(&[self.monitor]).await;
         histories.unwrap().remove(&self.monitor).unwrap_or_default()
     }
@@ -68,6 +73,10 @@ async fn a_restart_keeps_outages_with_their_reason_and_shows_the_gap() {
     world.check_for_two_minutes(&[UP, UP, UP]).await;
 
     assert_eq!(world.states().await, [Up, Down, Up, NoData, Up]);
+    let history = world.recent_history().await;
+    let (reconstructed, recorded) = history.segments.split_at(history.reconstructed);
+    assert_eq!(reconstructed.last().unwrap().state, NoData);
+    assert!(recorded.iter().any(|it| it.response_time.is_some()));
     for segment in world.segments().await.iter().filter(|it| it.state == Down) {
         let cause = &segment.causes.as_slice()[0];
         assert_eq!(cause.reason.as_deref(), Some("refused"));

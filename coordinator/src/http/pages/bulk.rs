@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::Form;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use vigilmon_common::duration;
@@ -23,7 +23,7 @@ use super::fields::{Given, Sent, in_words};
 use super::form_page::{self, of_fields};
 use super::overview::OverviewQuery;
 use super::{Frame, PageResult, Pages, Wanted, see_other, unknown};
-use crate::api::{self, ApiError, Editor};
+use crate::api::{self, ApiError, Editor, Viewer};
 
 mod labels;
 mod outcome;
@@ -101,6 +101,16 @@ struct Batch {
 }
 
 impl Batch {
+    /// Reads the selection. The batch is empty if the selection has problems.
+    fn selected(ctx: &Editor, action: Action, given: &Given) -> (Self, Problems) {
+        let mut references = given.lines("monitor");
+        let problems = check_selection(references.len());
+        if !problems.is_empty() {
+            references.clear();
+        }
+        (Self::new(ctx, action, &references), problems)
+    }
+
     fn new(ctx: &Editor, action: Action, references: &[String]) -> Self {
         let (mut pending, mut failures, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
         for reference in references {
@@ -302,31 +312,53 @@ impl BulkPage {
     }
 }
 
-/// Handles the action bar of the overview, and the forms that it opens.
+/// The form of an action. It is opened with GET, so that Back can return to it.
+pub(super) async fn form(
+    State(pages): State<Pages>,
+    viewer: Viewer,
+    wanted: Wanted,
+    Query(sent): Query<Vec<(String, String)>>,
+) -> Response {
+    let given = Given::sent(sent);
+    let action = Action::parse(given.one("do")).filter(|action| action.has_form());
+    if let (Some(action), Ok(ctx)) = (action, Editor::try_from(&viewer)) {
+        let (batch, problems) = Batch::selected(&ctx, action, &given);
+        if !batch.pending.is_empty() || !problems.is_empty() {
+            return open(&pages, &ctx, &wanted, batch, given, problems);
+        }
+    }
+    // Such as after going back to the confirmation for monitors that are now deleted.
+    see_other(&OverviewQuery::parse(given.one("view")).link("/"))
+}
+
+fn open(
+    pages: &Pages,
+    ctx: &Editor,
+    wanted: &Wanted,
+    batch: Batch,
+    mut given: Given,
+    problems: Problems,
+) -> Response {
+    given.set("for", DEFAULT_SILENCE);
+    BulkPage::new(pages, ctx, batch, given, problems).respond(wanted, StatusCode::OK)
+}
+
+/// Applies an action. One that needs confirmation shows its form first.
 pub(super) async fn submit(
     State(pages): State<Pages>,
     ctx: Editor,
     wanted: Wanted,
     Form(sent): Sent,
 ) -> PageResult {
-    let mut given = Given::sent(sent);
+    let given = Given::sent(sent);
     let Some(action) = Action::parse(given.one("do")) else {
         return Ok(unknown("action"));
     };
-    let references = given.lines("monitor");
-    let mut problems = check_selection(references.len());
-    let accepted: &[String] = if problems.is_empty() {
-        &references
-    } else {
-        &[]
-    };
-    let mut batch = Batch::new(&ctx, action, accepted);
+    let (mut batch, mut problems) = Batch::selected(&ctx, action, &given);
 
     let opens_form = action.has_form() && given.one("sure") != "yes" && !batch.pending.is_empty();
     if opens_form {
-        given.set("for", DEFAULT_SILENCE);
-        let page = BulkPage::new(&pages, &ctx, batch, given, problems);
-        return Ok(page.respond(&wanted, StatusCode::OK));
+        return Ok(open(&pages, &ctx, &wanted, batch, given, problems));
     }
     if let Err(error) = batch.apply(&ctx, &given).await {
         problems = of_fields(error)?;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use askama::filters::HtmlSafe;
-use vigilmon_common::decide::RegionView;
+use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
 use vigilmon_common::incident::Standing;
 use vigilmon_common::time::Time;
@@ -26,6 +26,14 @@ impl When {
     /// Shown as how long ago it was.
     pub(super) const fn ago(at: Time) -> Self {
         Self { at, class: "ago" }
+    }
+
+    /// The start of a current state, shown as its duration: `for 4 min`.
+    pub(super) const fn ongoing(at: Time) -> Self {
+        Self {
+            at,
+            class: "ago for",
+        }
     }
 
     /// Shown as hour and minute.
@@ -107,9 +115,43 @@ pub(super) fn said(region: &RegionView) -> String {
     }
 }
 
+/// Since when a monitor that is not down has been failing in some regions.
+pub(super) fn failing_since(view: &View) -> Option<Time> {
+    view.failing_since
+        .filter(|_| !matches!(view.status, Status::Down | Status::Paused))
+}
+
+/// The reason for a monitor's status. Its clock times are plain text, so they get their time zone.
+pub(super) fn status_reason(view: &View) -> String {
+    match (view.status, view.failing_since) {
+        // The text of a check, not of the quorum.
+        (Status::Degraded, None) => view.reason.clone(),
+        _ => with_utc(&view.reason),
+    }
+}
+
+/// Appends `UTC` to each `HH:MM`.
+fn with_utc(text: &str) -> String {
+    let label = |word: &str| match word.as_bytes() {
+        [b'0'..=b'2', b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', ..] => {
+            format!("{} UTC{}", &word[..5], &word[5..])
+        }
+        _ => word.to_owned(),
+    };
+    text.split(' ').map(label).collect::<Vec<_>>().join(" ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clock_times_in_a_reason_get_their_time_zone() {
+        assert_eq!(
+            with_utc("flapping: up since 23:58; the incident resolves at 00:08 if"),
+            "flapping: up since 23:58 UTC; the incident resolves at 00:08 UTC if"
+        );
+    }
 
     #[test]
     fn a_time_is_shown_in_utc_and_known_to_scripts() {

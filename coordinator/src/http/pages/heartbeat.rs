@@ -70,7 +70,7 @@ struct HeartbeatPage {
     name: String,
     status: &'static str,
     since: When,
-    since_ago: When,
+    duration: When,
     why: Option<Why>,
     /// The open incident.
     incident: Option<String>,
@@ -212,7 +212,7 @@ fn shown(
         name: spec.name.to_string(),
         status: view.status.as_str(),
         since: When::at(view.since),
-        since_ago: When::ago(view.since),
+        duration: When::ongoing(view.since),
         // What runs has a line of its own.
         why: Why::of(view).filter(|_| !is_running),
         incident: view.incident.map(|id| id.to_string()),

@@ -220,7 +220,7 @@ fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Ro
         name: heartbeat.spec.name.to_string(),
         schedule: schedule::words(&heartbeat.spec.schedule),
         status: view.status.as_str(),
-        since: When::ago(view.since),
+        since: When::ongoing(view.since),
         why: Why::of(view),
         last_ping: view.last_ping.map(|ping| When::ago(ping.at)),
         due: view.due.map(When::until),

@@ -15,7 +15,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::recent_history::{Causes, Segment, SegmentState, truncate};
 use vigilmon_common::time::Time;
 
-use crate::api::{self, Viewer};
+use crate::api::{self, MonitorHistory, Viewer};
 
 /// The bars of a page may use this many bytes each, on average.
 const BAR_BYTES: usize = 1200;
@@ -113,6 +113,8 @@ impl HistoryBars {
 struct Bar<'a> {
     id: MonitorId,
     segments: &'a [Segment],
+    /// How many of the first segments are derived from the uptime log.
+    reconstructed: usize,
     /// One for each segment, empty if it has none.
     reasons: Vec<String>,
 }
@@ -123,6 +125,7 @@ struct Run<'a> {
     count: usize,
     end: Time,
     reason: &'a str,
+    is_reconstructed: bool,
 }
 
 impl Run<'_> {
@@ -135,6 +138,9 @@ impl Run<'_> {
             write_time(out, self.end, interval);
         }
         write!(out, " UTC: {}", word(self.first.state))?;
+        if self.is_reconstructed {
+            out.push_str(" (reconstructed)");
+        }
         if !self.reason.is_empty() {
             let Ok(reason) = escape(truncate(self.reason, reason_bytes), Html);
             write!(out, ", {}", reason.0)?;
@@ -144,7 +150,8 @@ impl Run<'_> {
 }
 
 impl<'a> Bar<'a> {
-    fn new(id: MonitorId, segments: &'a [Segment], name: &dyn Fn(&Region) -> String) -> Self {
+    fn new(id: MonitorId, history: &'a MonitorHistory, name: &dyn Fn(&Region) -> String) -> Self {
+        let segments = history.segments.as_slice();
         let mut reasons = Vec::with_capacity(segments.len());
         for equal in segments.chunk_by(|a, b| a.state == b.state && a.causes == b.causes) {
             let Segment { state, causes, .. } = &equal[0];
@@ -158,6 +165,7 @@ impl<'a> Bar<'a> {
         Self {
             id,
             segments,
+            reconstructed: history.reconstructed,
             reasons,
         }
     }
@@ -196,6 +204,9 @@ impl<'a> Bar<'a> {
             if let Some(class) = class(run.first.state) {
                 write!(out, " class={class}")?;
             }
+            if run.is_reconstructed {
+                out.push_str(" data-r");
+            }
             if age < detail.titles {
                 run.write_title(out, detail.reason_bytes)?;
             }
@@ -212,7 +223,9 @@ impl<'a> Bar<'a> {
     fn runs(&self, detail: Detail) -> Vec<Run<'_>> {
         let mut runs: Vec<Run<'_>> = Vec::new();
         let mut reasons_left = detail.reasons;
-        for (segment, reason) in self.segments.iter().zip(&self.reasons).rev() {
+        for (index, (segment, reason)) in self.segments.iter().zip(&self.reasons).enumerate().rev()
+        {
+            let is_reconstructed = index < self.reconstructed && segment.state >= SegmentState::Up;
             let included = if reasons_left > 0 {
                 reason.as_str()
             } else {
@@ -221,6 +234,7 @@ impl<'a> Bar<'a> {
             if let Some(run) = runs.last_mut()
                 && detail.merge
                 && run.first.state == segment.state
+                && run.is_reconstructed == is_reconstructed
                 && [reason.as_str(), included].contains(&run.reason)
             {
                 run.first = segment;
@@ -233,6 +247,7 @@ impl<'a> Bar<'a> {
                 count: 1,
                 end: segment.span.to,
                 reason: included,
+                is_reconstructed,
             });
         }
         runs
@@ -317,7 +332,7 @@ mod tests {
     use super::*;
 
     /// A full history with 30 s segments from 10:00 UTC on. Two regions have the reason, if there is one.
-    fn history(at: impl Fn(usize) -> (SegmentState, String)) -> Vec<Segment> {
+    fn history(at: impl Fn(usize) -> (SegmentState, String)) -> MonitorHistory {
         let interval = Duration::from_secs(30);
         let start = Time::parse_rfc3339("2026-03-01T10:00:00Z").unwrap();
         let segment = |index: usize| {
@@ -335,12 +350,15 @@ mod tests {
                 causes,
             }
         };
-        (0..SEGMENTS).map(segment).collect()
+        MonitorHistory {
+            segments: (0..SEGMENTS).map(segment).collect(),
+            reconstructed: 0,
+        }
     }
 
-    fn page(segments: &[Segment], rows: u8) -> Vec<String> {
+    fn page(history: &MonitorHistory, rows: u8) -> Vec<String> {
         let id = |row: u8| MonitorId::from_bytes([row; 16]);
-        let bar = |row: u8| Bar::new(id(row), segments, &Region::to_string);
+        let bar = |row: u8| Bar::new(id(row), history, &Region::to_string);
         let mut bars = HistoryBars::render(&(0..rows).map(bar).collect::<Vec<_>>());
         (0..rows).map(|row| bars.take(id(row)).0).collect()
     }
@@ -356,6 +374,19 @@ mod tests {
             r#"aria-label="History, 30s each: 1 down, 29 up""#,
             r#"<i title="10:00:00 UTC: up"></i>"#,
             r#"<i class=d title="10:00:30 UTC: down, &#60;b&#62;&#34;503&#34; (eu, us)"></i>"#,
+        ] {
+            assert!(html.contains(part), "{html}");
+        }
+    }
+
+    #[test]
+    fn reconstructed_segments_are_marked_and_not_merged_with_recorded_ones() {
+        let mut history = history(|_| (Down, "x".repeat(150)));
+        history.reconstructed = 10;
+        let html = page(&history, 50).remove(0);
+        for part in [
+            r#"<span class=d data-r title="10:00:00–10:05:00 UTC: down (reconstructed), x"#,
+            r#"<span class=d title="10:05:00–10:15:00 UTC: down, x"#,
         ] {
             assert!(html.contains(part), "{html}");
         }

@@ -17,16 +17,18 @@ use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::without_flags;
 
-use super::format::{When, measured, said, vote};
+use super::format::{When, failing_since, measured, said, status_reason, vote};
 use super::history_bar::{HistoryBar, HistoryBars};
 use super::incident::agent_name;
 use super::incidents::IncidentRow;
+use super::overview::rows;
 use super::phases::{Bars, Timing};
 use super::response_times::{Asked, Rendered};
 use super::silences::Silences;
 use super::uptime::{self, Figure};
 use super::{Frame, PageResult, Pages, Wanted};
 use crate::api::{self, RegionResult, Resources, Viewer};
+use crate::http::entity_tag;
 
 pub(super) mod actions;
 pub(super) mod form;
@@ -39,7 +41,7 @@ pub(super) const BARS: usize = 60;
 const RESULTS_MAX: usize = 1000;
 /// How far back results are read at most.
 const LOOK_BACK: Duration = Duration::from_hours(24);
-/// Failures that are shown.
+/// Different failures that are shown.
 const FAILURES: usize = 8;
 /// What the fact is called that would help.
 pub(super) const HINT: &str = "Hint";
@@ -55,11 +57,14 @@ struct RegionRow {
     bars: Bars,
 }
 
+/// The checks that failed for one reason, with the details of the latest one.
 struct Failure {
     key: String,
     outcome: &'static str,
-    region: String,
+    regions: Vec<String>,
+    count: usize,
     agent: String,
+    first: When,
     at: When,
     took: String,
     reason: String,
@@ -104,7 +109,7 @@ struct MonitorPage {
     status: &'static str,
     failing: bool,
     since: When,
-    since_ago: When,
+    duration: When,
     why: String,
     /// Whether nobody is told when it is down.
     unheard: bool,
@@ -166,6 +171,7 @@ async fn shown(
     let silences = Silences::active(ctx, Some(monitor.into()));
     let directory = ctx.resources();
     let spec = &monitor.spec;
+    let since = failing_since(&view).unwrap_or(view.since);
     let assigned = spec.regions.len();
     let labels = spec
         .labels
@@ -179,10 +185,10 @@ async fn shown(
         kind: spec.kind.as_str(),
         target: spec.kind.target(),
         status: view.status.as_str(),
-        failing: view.status != Status::Down && view.failing_since.is_some(),
-        since: When::at(view.since),
-        since_ago: When::ago(view.since),
-        why: why(&view),
+        failing: failing_since(&view).is_some(),
+        since: When::at(since),
+        duration: When::ongoing(since),
+        why: why(&view, &directory),
         unheard: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule: format!("{} ({} of {assigned})", spec.quorum, view.required),
@@ -222,10 +228,14 @@ async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<
         .await
 }
 
-/// In one line.
-fn why(view: &View) -> String {
+/// The reason for the status, in one line.
+fn why(view: &View, directory: &Resources) -> String {
+    if view.regions.iter().any(|it| vote(it.standing) == "down") {
+        let failures = rows::why(view, &|region: &Region| directory.display_name(region));
+        return format!("{failures}; quorum is {}", view.required);
+    }
     match (view.status, view.reason.is_empty()) {
-        (_, false) => view.reason.clone(),
+        (_, false) => status_reason(view),
         (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
         (_, true) => format!("no region votes down; quorum is {}", view.required),
     }
@@ -257,26 +267,43 @@ fn regions(
     view.regions.iter().map(row).collect()
 }
 
-/// The last results that were not simply up, with what was seen.
+/// Groups the results that failed or were degraded by their reason. `results` are newest first.
 fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
-    let failure = |one: &RegionResult| {
-        let result = &one.result;
-        let reason = result.outcome.reason()?;
-        let observation = result.observation.as_deref();
-        let started = result.started.as_millis();
-        Some(Failure {
-            key: format!("{}-{started}-{}", one.region, result.agent),
-            outcome: result.outcome.kind().as_str(),
-            region: directory.display_name(&one.region),
-            agent: agent_name(result.agent, directory),
-            at: When::at(result.started),
-            took: measured(result.took),
-            reason: reason.to_string(),
-            facts: observation.map(facts).unwrap_or_default(),
-            excerpt: observation.map_or_else(String::new, |o| o.body_excerpt.clone()),
-        })
-    };
-    results.iter().filter_map(failure).take(FAILURES).collect()
+    let mut failures: Vec<Failure> = Vec::new();
+    for RegionResult { region, result } in results {
+        let Some(reason) = result.outcome.reason().map(ToString::to_string) else {
+            continue;
+        };
+        let outcome = result.outcome.kind().as_str();
+        let (region, at) = (directory.display_name(region), When::at(result.started));
+        let same = failures
+            .iter()
+            .position(|it| it.outcome == outcome && it.reason == reason);
+        if let Some(index) = same {
+            let failure = &mut failures[index];
+            failure.count += 1;
+            failure.first = at;
+            if let Err(place) = failure.regions.binary_search(&region) {
+                failure.regions.insert(place, region);
+            }
+        } else if failures.len() < FAILURES {
+            let observation = result.observation.as_deref();
+            failures.push(Failure {
+                key: format!("{outcome}-{}", entity_tag(&reason).trim_matches('"')),
+                outcome,
+                regions: vec![region],
+                count: 1,
+                agent: agent_name(result.agent, directory),
+                first: at,
+                at,
+                took: measured(result.took),
+                reason,
+                facts: observation.map(facts).unwrap_or_default(),
+                excerpt: observation.map_or_else(String::new, |o| o.body_excerpt.clone()),
+            });
+        }
+    }
+    failures
 }
 
 pub(super) fn facts(seen: &Observation) -> Vec<(&'static str, String)> {

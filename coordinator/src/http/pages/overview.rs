@@ -2,10 +2,10 @@
 
 use askama::Template;
 use axum::extract::State;
-use axum::response::Response;
 use vigilmon_common::decide::{Status, StatusSummary};
 
 use self::controls::Controls;
+pub(super) use self::order::alphabetical;
 pub(super) use self::query::{OverviewQuery, label};
 use self::rows::Section;
 use super::bulk::Notice;
@@ -15,7 +15,7 @@ use super::list::{Around, so_many};
 use super::params::Params;
 use super::silences::Silences;
 use super::system_incidents::SystemIncidents;
-use super::{Frame, PageResult, Pages, Wanted, see_other, uptime};
+use super::{Frame, PageResult, Pages, Wanted, uptime};
 use crate::api::Viewer;
 
 mod controls;
@@ -127,11 +127,6 @@ pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static s
         () if *up > 0 => ("up", format!("{} up", of(*up))),
         () => ("paused", format!("{} paused", of(total))),
     }
-}
-
-/// The overview is the list of monitors.
-pub(super) async fn redirect(_: Viewer) -> Response {
-    see_other("/")
 }
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/live/counts" live::counts;
     Get       "/wall" wall::page;
 
-    Get       "/monitors" overview::redirect;
+    Get       "/monitors" bulk::form;
     Post      "/monitors" bulk::submit;
     Get       "/new/monitor/{sort}" monitor::form::new;
     LargePost "/new/monitor/{sort}" monitor::form::add;

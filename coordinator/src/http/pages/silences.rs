@@ -34,6 +34,10 @@ pub(super) struct Banner {
 }
 
 impl Silences {
+    pub(super) const fn count(&self) -> usize {
+        self.listed.len() + self.more
+    }
+
     /// All active silences, or those that match one monitor or heartbeat. The caller must
     /// not hold the directory lock.
     pub(super) fn active(ctx: &Viewer, of: Option<Watched<'_>>) -> Self {

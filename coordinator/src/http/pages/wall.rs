@@ -122,7 +122,7 @@ pub(super) async fn page(
             name: entry.name.to_owned(),
             is_heartbeat: entry.is_heartbeat,
             state: entry.state,
-            since: When::ago(entry.since),
+            since: When::ongoing(entry.since),
             reason: None,
             bar: None,
         };

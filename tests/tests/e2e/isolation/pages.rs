@@ -142,6 +142,8 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
         ];
         let page = visitor.post(&format!("{own}/monitors"), &form).expect(422);
         failures.extend(fixture.leak(&monitor, &page.shows("does not exist").body));
+        let form = format!("{own}/monitors?do={action}&monitor={monitor}");
+        failures.extend(fixture.leak(&monitor, &visitor.get(&form).expect(303).body));
     }
     failures
 }

@@ -88,17 +88,34 @@ impl Sort {
     }
 }
 
-/// Compares texts by their lowercase forms. Only identical texts are equal, so paging is stable.
-pub(super) fn alphabetical(a: &str, b: &str) -> Ordering {
-    // Generated names have long common prefixes, which need no case conversion.
+/// Compares texts without regard to case, and numbers in them by value: `svc-2` precedes `svc-10`.
+/// Only identical texts are equal, so paging is stable.
+pub(crate) fn alphabetical(a: &str, b: &str) -> Ordering {
+    // Generated names have long common prefixes. The skipped part must not end within a number.
     let mut common = a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
     while !a.is_char_boundary(common) {
         common -= 1;
     }
+    let common = a[..common]
+        .trim_end_matches(|it: char| it.is_ascii_digit())
+        .len();
     let (a, b) = (&a[common..], &b[common..]);
-    let lowercase_a = a.chars().flat_map(char::to_lowercase);
-    let lowercase_b = b.chars().flat_map(char::to_lowercase);
-    lowercase_a.cmp(lowercase_b).then_with(|| a.cmp(b))
+    sort_keys(a).cmp(sort_keys(b)).then_with(|| a.cmp(b))
+}
+
+/// A key for each character and each number. Numbers compare by their length, then by their digits.
+fn sort_keys(mut text: &str) -> impl Iterator<Item = (char, usize, &str)> {
+    std::iter::from_fn(move || {
+        let first = text.chars().next()?;
+        let length = text.bytes().take_while(u8::is_ascii_digit).count();
+        let (head, rest) = text.split_at(length.max(first.len_utf8()));
+        text = rest;
+        if length == 0 {
+            return Some((first.to_lowercase().next()?, 0, ""));
+        }
+        let digits = head.trim_start_matches('0');
+        Some(('0', digits.len(), digits))
+    })
 }
 
 #[cfg(test)]
@@ -116,6 +133,18 @@ mod tests {
         ];
         monitors.sort_by(|a, b| sort.compare(*a, *b));
         monitors.map(|(_, name)| name)
+    }
+
+    #[test]
+    fn numbers_in_names_sort_by_value() {
+        let names = [
+            "s", "s-01", "s-1", "s-1a", "S-2", "s-10", "s-19", "s-100", "s-a",
+        ];
+        for (i, a) in names.iter().enumerate() {
+            for (j, b) in names.iter().enumerate() {
+                assert_eq!(alphabetical(a, b), i.cmp(&j), "{a} and {b}");
+            }
+        }
     }
 
     #[test]

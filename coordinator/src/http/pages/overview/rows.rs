@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use vigilmon_common::certificate;
-use vigilmon_common::decide::{Status, View};
+use vigilmon_common::decide::View;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
@@ -20,7 +20,7 @@ use super::query::{LabelFilter, OverviewQuery};
 use super::selection::{SelectedGroup, Selection, worst};
 use crate::api::Viewer;
 use crate::http::entity_tag;
-use crate::http::pages::format::{When, measured, said, vote};
+use crate::http::pages::format::{When, failing_since, measured, said, status_reason, vote};
 use crate::http::pages::history_bar::{HistoryBar, HistoryBars};
 use crate::http::pages::{PageError, uptime};
 
@@ -158,8 +158,8 @@ fn rows(
             short_name,
             target,
             status: view.status.as_str(),
-            failing: view.status != Status::Down && view.failing_since.is_some(),
-            since: When::ago(view.since),
+            failing: failing_since(view).is_some(),
+            since: When::ongoing(failing_since(view).unwrap_or(view.since)),
             bar: bars.take(id),
             response_time: readings.response_time.map(measured),
             uptime: uptime::percentage(uptime.uptime()),
@@ -237,13 +237,14 @@ pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
         regions.push(name(&region.region));
     }
     if regions.is_empty() {
-        return shortened(&view.reason, REASON_MAX + REGIONS_MAX);
+        return shortened(&status_reason(view), REASON_MAX + REGIONS_MAX);
     }
     let reasons = shortened(&reasons.join(", "), REASON_MAX);
     let (count, all) = (regions.len(), counted(view.regions.len(), "region"));
-    // The tooltip of the votes lists the regions too.
+    // The count comes first, because wall cards cut off the end. The votes' tooltip has all names.
     match regions.join(", ") {
-        names if names.len() <= REGIONS_MAX => format!("{reasons} — {names}, {count} of {all}"),
+        _ if count > 1 && count == view.regions.len() => format!("{reasons} — all regions"),
+        names if names.len() <= REGIONS_MAX => format!("{reasons} — {count} of {all}: {names}"),
         _ => format!("{reasons} — {count} of {all}"),
     }
 }

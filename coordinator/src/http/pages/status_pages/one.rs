@@ -182,7 +182,7 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
             inner: Some(name.to_string()).filter(|name| *name != entry.name),
             path: subject_path(id, &directory)?,
             status: standing.map_or("unknown", |one| one.status.as_str()),
-            since: standing.map(|one| When::ago(one.since)),
+            since: standing.map(|one| When::ongoing(one.since)),
         })
     };
     entries.iter().zip(standing).filter_map(entry).collect()

@@ -1,10 +1,12 @@
 //! Chooses what the wall display shows. The result has a fixed maximum size for any number of monitors.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
+
+use crate::http::pages::overview::alphabetical;
 
 /// The most problems that get a card.
 const CARDS_MAX: usize = 12;
@@ -105,7 +107,7 @@ pub(super) fn tiles(mut entries: Vec<Entry<'_>>, cards: &[Entry<'_>]) -> Vec<Til
         };
         return counts(&entries).into_iter().map(total).collect();
     }
-    entries.sort_unstable_by_key(|it| (it.state, it.name));
+    entries.sort_unstable_by(by_state_and_name);
     let tile = |it: &Entry| match it.is_heartbeat {
         true => Tile::new(
             it.state,
@@ -124,6 +126,7 @@ pub(super) fn group_tiles(entries: &[Entry<'_>], key: &str) -> Vec<Tile> {
         by_value.entry(entry.group).or_default().push(*entry);
     }
     let mut groups: Vec<_> = by_value.into_iter().collect();
+    groups.sort_by(|(a, _), (b, _)| alphabetical(a.unwrap_or_default(), b.unwrap_or_default()));
     groups.sort_by_cached_key(|(value, members)| (worst(members), value.is_none()));
     let lists_members = entries.len() <= TILES_MAX
         && groups.len() <= MEMBERS_MAX
@@ -146,7 +149,7 @@ pub(super) fn group_tiles(entries: &[Entry<'_>], key: &str) -> Vec<Tile> {
         };
         let mut tile = Tile::new(worst(&members), title, describe(&members));
         if lists_members {
-            members.sort_unstable_by_key(|it| (it.state, it.name));
+            members.sort_unstable_by(by_state_and_name);
             tile.members = members
                 .iter()
                 .map(|it| (it.state, it.name.to_owned()))
@@ -172,6 +175,12 @@ pub(super) fn counts(entries: &[Entry<'_>]) -> BTreeMap<State, usize> {
         *counts.entry(entry.state).or_default() += 1;
     }
     counts
+}
+
+fn by_state_and_name(a: &Entry<'_>, b: &Entry<'_>) -> Ordering {
+    a.state
+        .cmp(&b.state)
+        .then_with(|| alphabetical(a.name, b.name))
 }
 
 fn worst(entries: &[Entry<'_>]) -> State {
