@@ -148,6 +148,11 @@ impl Directory {
         self.names.values().filter_map(|id| self.monitors.get(id))
     }
 
+    /// All monitors in no particular order, which saves a lookup for each.
+    pub(crate) fn monitors_unordered(&self) -> impl Iterator<Item = &Arc<Monitor>> {
+        self.monitors.values()
+    }
+
     /// The monitor of this name.
     #[must_use]
     pub fn monitor_named(&self, name: &Name) -> Option<&Arc<Monitor>> {

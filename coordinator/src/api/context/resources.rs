@@ -30,6 +30,7 @@ impl Resources<'_> {
         pub(crate) fn monitor(reference: &str) -> Option<&Arc<Monitor>>;
         pub(crate) fn monitor_by_id(id: MonitorId) -> Option<&Arc<Monitor>>;
         pub(crate) fn monitors() -> impl Iterator<Item = &Arc<Monitor>>;
+        pub(crate) fn monitors_unordered() -> impl Iterator<Item = &Arc<Monitor>>;
         pub(crate) fn heartbeat_by_id(id: MonitorId) -> Option<&Arc<Heartbeat>>;
         pub(crate) fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;
         pub(crate) fn watched_name(id: MonitorId) -> Option<Name>;

@@ -103,18 +103,15 @@ struct InUse<'a> {
 impl<'a> InUse<'a> {
     fn collect(directory: &'a Resources<'_>) -> Self {
         let mut found = Self::default();
-        for monitor in directory.monitors() {
+        for monitor in directory.monitors_unordered() {
             found.kinds.insert(monitor.spec.kind.as_str());
             for (key, value) in &monitor.spec.labels {
-                let has_room = found.labels.len() < KEYS_MAX;
-                match found.labels.get_mut(key.as_str()) {
-                    Some(values) if values.len() <= VALUES_MAX => {
-                        values.insert(value.trim());
-                    }
-                    None if has_room => {
-                        found.labels.insert(key, BTreeSet::from([value.trim()]));
-                    }
-                    Some(_) | None => {}
+                let values = found.labels.entry(key).or_default();
+                if values.len() <= VALUES_MAX {
+                    values.insert(value.trim());
+                }
+                if found.labels.len() > KEYS_MAX {
+                    found.labels.pop_last();
                 }
             }
         }

@@ -69,7 +69,7 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     let mut entries = Vec::new();
     {
         let (directory, statuses) = (ctx.resources(), ctx.statuses().read());
-        for monitor in directory.monitors() {
+        for monitor in directory.monitors_unordered() {
             let Some(&summary) = statuses.get(&monitor.id) else {
                 continue;
             };
