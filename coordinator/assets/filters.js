@@ -6,16 +6,22 @@ import { refresh } from "./live.js";
 const TYPING_DELAY = 200;
 let timer = 0;
 
-/** @param {URLSearchParams} query */
-function show(query) {
+/**
+ * @param {URLSearchParams} query
+ * @param {boolean} [isStep] Whether Back returns to the previous view.
+ */
+function show(query, isStep) {
   const search = query.size ? `?${query}` : "";
   if (search === location.search) return;
-  history.replaceState(null, "", location.pathname + search);
+  history[isStep ? "pushState" : "replaceState"](null, "", location.pathname + search);
   refresh();
 }
 
-/** @param {HTMLFormElement} form */
-function apply(form) {
+/**
+ * @param {HTMLFormElement} form
+ * @param {boolean} [isStep]
+ */
+function apply(form, isStep) {
   const current = new URLSearchParams(location.search);
   const query = new URLSearchParams();
   for (const field of form.elements) {
@@ -27,7 +33,7 @@ function apply(form) {
   if (query.get("group") === current.get("group")) {
     for (const token of current.getAll("collapsed")) query.append("collapsed", token);
   }
-  show(query);
+  show(query, isStep);
 }
 
 /** @param {Event} event */
@@ -37,7 +43,7 @@ function onEdit({ type, target }) {
   const isMenu = target instanceof HTMLSelectElement;
   if (type !== (isMenu ? "change" : "input")) return;
   clearTimeout(timer);
-  if (isMenu) apply(form);
+  if (isMenu) apply(form, true);
   else timer = setTimeout(() => apply(form), TYPING_DELAY);
 }
 
@@ -51,6 +57,21 @@ document.addEventListener("submit", (event) => {
   event.preventDefault();
   clearTimeout(timer);
   apply(form);
+});
+
+// Live updates leave the search text and the collapsed groups alone, so Back and Forward restore them here.
+addEventListener("popstate", () => {
+  const form = document.querySelector("form[data-live]");
+  if (!(form instanceof HTMLFormElement)) return;
+  clearTimeout(timer);
+  form.reset();
+  const query = new URLSearchParams(location.search);
+  const search = form.elements.namedItem("q");
+  if (search instanceof HTMLInputElement) search.value = query.get("q") ?? "";
+  for (const group of document.querySelectorAll("details")) {
+    if (group.dataset.group) group.open = !query.has("collapsed", group.dataset.group);
+  }
+  refresh();
 });
 
 /** @param {Event} event */

@@ -5,6 +5,7 @@
 /** The state of a segment by its class. Without one, it is up. */
 const STATES = Object.entries({ d: "Down", f: "Failing", g: "Degraded", p: "Paused", n: "No data" });
 const SLIDER_ATTRIBUTES = ["aria-valuemin", "aria-valuemax", "aria-valuenow", "aria-valuetext"];
+const RECONSTRUCTED = "Reconstructed from uptime records, which omit degraded and failing periods.";
 const MARGIN = 8;
 
 /**
@@ -88,7 +89,7 @@ function responseTime(millis) {
 }
 
 /**
- * The lines of the tooltip: state, reason and time.
+ * The lines of the tooltip: state, reason, time and source.
  * @param {HTMLElement} bar
  * @param {number} index
  */
@@ -98,7 +99,8 @@ function describe(bar, index) {
   const reason = /UTC: [^,]+, (.*)$/s.exec(title)?.[1] ?? "";
   const name = STATES.find(([key]) => segments[index].closest(`.history-bar > .${key}`))?.[1] ?? "Up";
   const millis = bar.dataset.ms?.split(",")[index];
-  return [millis ? `${name} · ${responseTime(millis)}` : name, reason, period(start + index * step, step)];
+  const source = segments[index].closest("[data-r]") ? RECONSTRUCTED : "";
+  return [millis ? `${name} · ${responseTime(millis)}` : name, reason, period(start + index * step, step), source];
 }
 
 /** @param {Element} segment */
@@ -119,10 +121,10 @@ function show(bar, index) {
   const { segments } = read(bar);
   const segment = segments[index];
   const lines = describe(bar, index);
-  const [state, reason, time] = lines;
+  const [state, reason, time, source] = lines;
   const line = (/** @type {string} */ tag, textContent = "", className = "") =>
     Object.assign(document.createElement(tag), { textContent, className });
-  tip.replaceChildren(line("strong", state), line("p", reason), line("p", time, "quiet"));
+  tip.replaceChildren(line("strong", state), line("p", reason), line("p", time, "quiet"), line("p", source, "quiet"));
   place(segment);
 
   // An empty title suppresses the browser's own tooltip.

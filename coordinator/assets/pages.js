@@ -13,6 +13,10 @@ import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";
 
 const main = document.getElementById("main");
 
+// On a phone, the navigation scrolls sideways.
+const current = document.querySelector(".top nav [aria-current]");
+current?.parentElement.scrollTo({ left: current.offsetLeft + (current.offsetWidth - innerWidth) / 2 });
+
 // Closes the project switcher on Escape or a click elsewhere.
 const switcher = document.querySelector(".switcher");
 document.addEventListener("click", (event) => {

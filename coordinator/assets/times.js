@@ -38,7 +38,9 @@ export function localize(root) {
     const full = `${utc.slice(0, 19).replace("T", " ")} UTC`;
     if (element.classList.contains("ago")) {
       element.title = `${local(time)} (${full})`;
-      write(element, age((Date.now() - time) / 1000, element.classList.contains("until")));
+      const seconds = (Date.now() - time) / 1000;
+      const isOngoing = element.classList.contains("for");
+      write(element, isOngoing ? `for ${span(Math.max(0, seconds))}` : age(seconds, element.classList.contains("until")));
     } else if (element.dataset.shown !== utc) {
       element.dataset.shown = utc;
       element.title = full;
