@@ -6,6 +6,7 @@ import "./filter-form.js";
 import "./forms.js";
 import "./history.js";
 import "./selection.js";
+import "./silence-form.js";
 import "./wall.js";
 import { leave, PART } from "./live.js";
 import { localize, nameZone } from "./times.js";

@@ -69,8 +69,11 @@ fn the_displayed_commands_start_agents_that_can_then_be_revoked() {
     wait_for(&admin, &path, "Connected: rack 1");
     admin.get(&other_path).shows("Waiting for the agent");
     let list = admin.get("/agents").shows("Any agent in eu");
-    list.shows("No other agent is connected in eu")
-        .shows("bound to this name");
+    let list = list
+        .shows("No other agent is connected in eu")
+        .shows("bound to this name and is revoked too")
+        .shows("<input type=\"hidden\" name=\"revoke_token\"");
+    assert!(!list.body.contains("Also revoke"));
 
     let docker = element_text(&other, "docker-command");
     assert!(docker.contains("--network host") && docker.contains("VIGILMON_ALLOW_NET=private"));
@@ -113,6 +116,7 @@ fn a_rejected_form_keeps_its_input_and_creates_no_token() {
         ("addresses", "http://example.org"),
     ];
     let mut page = operator.post("/new/agent", &fields).expect(422);
+    page = page.shows("this is not a valid region name");
     for (field, value) in fields {
         page = page.shows(&format!("id=\"{field}-wrong\""));
         page = page.shows(&format!("value=\"{value}\""));
@@ -142,6 +146,9 @@ fn operators_see_the_findings_of_doctor_with_problems_first() {
     assert!(doctor.contains("--min-free-space"), "{doctor}");
 
     const PATH: &str = "/settings/diagnostics";
+    operator
+        .post("/new/silence", &[("scope", "all"), ("for", "1h")])
+        .expect(303);
     let in_project = format!("/projects/acme{PATH}");
     operator.get("/settings/plan").shows(PATH);
     for path in [PATH, &in_project] {
@@ -149,6 +156,7 @@ fn operators_see_the_findings_of_doctor_with_problems_first() {
         let (problems, rest) = page.body.split_once("\"pill\">ok<").unwrap();
         assert!(problems.contains("--min-free-space"), "{problems}");
         assert!(problems.contains("<code>vigilmon channel add</code>"));
+        assert!(problems.contains("<a href=\"/alerts/silences\">View"));
         assert!(!rest.contains(">warning<") && !rest.contains(">failure<"));
     }
     let cookie = operator.cookie_header();
@@ -159,7 +167,8 @@ fn operators_see_the_findings_of_doctor_with_problems_first() {
 
     for (project, role) in [("default", "editor"), ("acme", "admin")] {
         let user = sign_in_as(&up, project, role);
-        user.get(&format!("/projects/{project}{PATH}")).expect(403);
+        let denied = user.get(&format!("/projects/{project}{PATH}")).expect(403);
+        denied.shows("<p class=\"quiet\">Sign in with a");
         let plan = user.get(&format!("/projects/{project}/settings/plan"));
         assert!(!plan.expect(200).body.contains(PATH));
     }
@@ -189,6 +198,17 @@ fn unknown_urls_and_wrong_methods_get_an_error_page() {
     for path in ["nope", "monitors/nope", "incidents/nope", "agents/tokens/1"] {
         let path = format!("/projects/acme/{path}");
         not_found(&tenant, &path, "/projects/acme/");
+    }
+
+    tenant
+        .get("/projects/acme/monitors/nope")
+        .shows("The monitor “nope” does not exist.");
+    for (section, page) in [("settings", "members"), ("alerts", "channels")] {
+        let path = format!("/projects/acme/{section}");
+        assert_eq!(
+            tenant.get(&path).location().unwrap(),
+            format!("{path}/{page}")
+        );
     }
 
     let request = |method, path: &str| ask(method, &up.url(path), &[]).unwrap();

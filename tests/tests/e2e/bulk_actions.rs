@@ -101,7 +101,8 @@ fn selected_monitors_are_paused_resumed_silenced_and_deleted() {
     confirmation
         .shows(">api</li>")
         .shows("cannot be undone")
-        .shows("matches nothing without");
+        .shows("matches nothing without")
+        .shows("you can end it under Alerts");
     assert_eq!(audited(&cli, "monitor.remove"), 0);
     cli.ok(&["monitor", "remove", "web"]);
     let partial = submit(&editor, "delete", &both, &[("sure", "yes")]).expect(422);

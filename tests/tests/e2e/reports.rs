@@ -83,6 +83,9 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
         assert_eq!(shown, ids(&listed), "{query}");
         assert_eq!(shown.len(), count, "{query}");
     }
+    visitor
+        .get("/incidents?until=2020-01-01")
+        .shows("No open incidents match");
     let day = &mailer[0]["started_at"].as_str().unwrap()[..10];
     let that_day = visitor.get(&format!("/incidents?since={day}&until={day}"));
     that_day.shows(ids(&mailer)[0]);

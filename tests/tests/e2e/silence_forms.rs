@@ -36,7 +36,8 @@ fn a_silence_is_created_listed_and_ended_from_its_banner() {
     let (up, visitor) = start();
     visitor
         .get("/new/silence?monitor=backup")
-        .shows("backup</textarea>");
+        .shows("backup</textarea>")
+        .shows("name=\"for\" value=\"1h\"");
     let fields = [
         ("monitor", " backup, import\r\n"),
         ("for", "2h"),
@@ -46,7 +47,8 @@ fn a_silence_is_created_listed_and_ended_from_its_banner() {
     let list = visitor
         .follow(created)
         .shows("<h2>Active</h2>")
-        .shows("for backup, import");
+        .shows("for backup, import")
+        .shows("deploy</strong>");
     assert!(!list.body.contains("<b>deploy"));
     let silence = silences(&up).remove(0);
     assert_eq!(silence["monitors"], json!(["backup", "import"]));
@@ -135,7 +137,11 @@ fn a_rejected_form_lists_all_problems_without_cli_flags_and_keeps_the_input() {
         &'static [(&'static str, &'static str)],
         &'static [&'static str],
     );
-    let cases: [Case; 6] = [
+    let cases: [Case; 7] = [
+        (
+            &[("scope", "all"), ("until", "2020-01-01 10:00")],
+            &["id=\"until-wrong\">the end time must be in the future"],
+        ),
         (
             &[],
             &["nothing is selected", "enter a duration or an end time"],
@@ -146,7 +152,7 @@ fn a_rejected_form_lists_all_problems_without_cli_flags_and_keeps_the_input() {
         ),
         (
             &[("scope", "all"), ("at", "2020-01-01 10:00"), ("for", "1h")],
-            &["ends in the past"],
+            &["id=\"at-wrong\">with this start time, the silence ends in the past<"],
         ),
         (
             &[("labels", "team"), ("for", "1h"), ("until", "07:00")],

@@ -36,7 +36,7 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     });
     fill(&browser, &[("label", "half=typed")]);
     fail("other");
-    wait_for_text(&browser, "h1", "2 open incidents");
+    wait_for_text(&browser, "h1", "1 of 2 open incidents matches");
     assert_eq!(
         browser.eval("document.getElementById('label').value"),
         "half=typed"
@@ -47,7 +47,18 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     let zone = browser.eval("Intl.DateTimeFormat().resolvedOptions().timeZone");
     assert_eq!(browser.eval("document.getElementById('tz').value"), zone);
     fits(&browser, "the silence form");
-    fill(&browser, &[("for", "2h"), ("reason", "migration")]);
+    browser.eval(
+        "{ const picker = document.querySelector('#until ~ input');
+           picker.value = '2099-01-02T03:04';
+           picker.dispatchEvent(new Event('input')); }",
+    );
+    let ends =
+        browser.eval("['for', 'until'].map((id) => document.getElementById(id).value).join()");
+    assert_eq!(ends, ",2099-01-02 03:04");
+    fill(
+        &browser,
+        &[("until", ""), ("for", "2h"), ("reason", "migration")],
+    );
     browser.press(".kinds a[data-takes-along]");
     wait_for_text(&browser, "h1", "New maintenance window");
     fill(&browser, &[("name", "warehouse")]);

@@ -1,6 +1,7 @@
 //! The project's agents by region, with problems first.
 
 use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
 
 use askama::Template;
 use axum::extract::State;
@@ -246,7 +247,7 @@ impl Fleet<'_> {
                 .first()
                 .map_or(AgentState::Connected, |it| it.state),
             is_connected: agent.session.is_some(),
-            since: When::ago(record.revoked_at.unwrap_or(agent.since)),
+            since: record.revoked_at.map_or(When::ongoing(agent.since), When::ago),
             monitors: counted(agent.monitors, "monitor"),
             build: record.build.clone(),
             load: load(agent).unwrap_or_default(),
@@ -256,15 +257,21 @@ impl Fleet<'_> {
     }
 }
 
+/// Leaves out short delays and results in transit, which every healthy agent has.
 fn load(agent: &AgentView) -> Option<String> {
+    const DELAY_MIN: Duration = Duration::from_secs(1);
+    const BACKLOG_MIN: u64 = 1000;
     let health = agent.health.as_ref().filter(|_| agent.session.is_some())?;
-    let running = counted(health.running, "check");
-    let delay = vigilmon_common::duration::rounded(health.lateness_max);
-    let mut load = format!("{running} running, maximum start delay {delay}");
+    let mut load = if health.lateness_max < DELAY_MIN {
+        "Checks start on time".to_owned()
+    } else {
+        let delay = vigilmon_common::duration::rounded(health.lateness_max);
+        format!("Checks start up to {delay} late")
+    };
     if health.skipped > 0 {
         load += &format!(", {} skipped", health.skipped);
     }
-    if health.unacked > 0 {
+    if health.unacked >= BACKLOG_MIN {
         load += &format!(", {} not yet stored", counted(health.unacked, "result"));
     }
     Some(load)

@@ -58,6 +58,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!(JS, "morph.js"),
     asset!(JS, "pages.js"),
     asset!(JS, "selection.js"),
+    asset!(JS, "silence-form.js"),
     asset!(JS, "tab.js"),
     asset!(JS, "times.js"),
     asset!(JS, "unsaved.js"),

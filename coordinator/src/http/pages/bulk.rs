@@ -36,7 +36,6 @@ use outcome::Outcome;
 const SELECTED_MAX: usize = 200;
 /// No change starts after this time, so that the result is reported before the request times out.
 const TIME_LIMIT: Duration = Duration::from_secs(7);
-const DEFAULT_SILENCE: &str = "1h";
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Action {
@@ -265,7 +264,18 @@ impl BulkPage {
             Action::Delete => {
                 let removed = batch.pending.iter().map(|it| (it.id, it.spec.name.clone()));
                 let (edit, now) = (Edit::Remove(removed.collect()), ctx.now());
-                ctx.resources().follow(&edit, now).notes
+                let notes = ctx.resources().follow(&edit, now).notes;
+                // Silences cannot be edited.
+                let reword = |note: String| match note.starts_with("silence ")
+                    || note.starts_with("maintenance ")
+                {
+                    true => note.replace(
+                        "edit or remove it",
+                        "you can end it under Alerts > Silences",
+                    ),
+                    false => note,
+                };
+                notes.into_iter().map(reword).collect()
             }
             Action::Pause | Action::Resume | Action::Silence | Action::Label => Vec::new(),
         };
@@ -339,7 +349,7 @@ fn open(
     mut given: Given,
     problems: Problems,
 ) -> Response {
-    given.set("for", DEFAULT_SILENCE);
+    given.set("for", super::silences::DEFAULT_DURATION);
     BulkPage::new(pages, ctx, batch, given, problems).respond(wanted, StatusCode::OK)
 }
 

@@ -9,7 +9,7 @@ use vigilmon_common::notify::channel::Channel;
 
 use super::silences::Silences;
 use super::system_incidents::{SystemIncident, SystemIncidents};
-use super::{Frame, Pages, Wanted};
+use super::{Frame, Pages, Wanted, see_other};
 use crate::api::{Resources, Viewer};
 
 pub(super) mod form;
@@ -81,4 +81,8 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
 /// The address of a channel's page.
 fn path(id: impl Display) -> String {
     format!("{LIST}/{id}")
+}
+
+pub(super) async fn redirect(_: Viewer) -> Response {
+    see_other(LIST)
 }

@@ -654,10 +654,15 @@ pub(super) fn in_words(problem: &Problem) -> String {
         return sentences(&problem.message, &problem.remedy);
     }
     let schedule = Spelling::of_remedy(&problem.remedy).filter(|_| problem.field == "cron");
+    // In the API, the name of the field is the subject.
+    let message = match problem.message.starts_with("is not ") {
+        true => format!("this {}", problem.message),
+        false => problem.message.clone(),
+    };
     match (schedule, problem.remedy.as_str()) {
-        (Some(schedule), _) => format!("{}; use {}", problem.message, schedule.fields()),
-        (None, "") => problem.message.clone(),
-        (None, remedy) => format!("{}; {}", problem.message, without_commands(remedy)),
+        (Some(schedule), _) => format!("{message}; use {}", schedule.fields()),
+        (None, "") => message,
+        (None, remedy) => format!("{message}; {}", without_commands(remedy)),
     }
 }
 

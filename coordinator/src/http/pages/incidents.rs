@@ -99,6 +99,8 @@ struct IncidentsPage {
     frame: Frame,
     view: View,
     errors: FilterErrors,
+    /// The number of open incidents that match the filters, whatever the state filter is.
+    matching: usize,
     is_state_valid: bool,
     chips: Vec<Chip>,
     periods: Vec<Period>,
@@ -165,6 +167,7 @@ pub(super) async fn page(
         let directory = ctx.resources();
         let shown = open_first(&open, found.get(..PAGE).unwrap_or(&found));
         IncidentsPage {
+            matching: open_count.unwrap_or(frame.open),
             frame,
             errors: FilterErrors(problems),
             is_state_valid: chips.iter().any(|chip| chip.is_current),

@@ -442,7 +442,16 @@ impl IntoResponse for PageError {
     fn into_response(self) -> Response {
         const FAILED: &str = "Request failed";
         let (status, title, hint) = match &self.0 {
-            ApiError::NotFound { .. } => (StatusCode::NOT_FOUND, "Not found", ""),
+            ApiError::NotFound {
+                object, reference, ..
+            } => {
+                let text = match reference.as_str() {
+                    "" => format!("This {} does not exist.", object.as_str()),
+                    name => format!("The {} “{name}” does not exist.", object.as_str()),
+                };
+                let hint = "Check the URL. It may have been renamed or deleted.";
+                return refused(StatusCode::NOT_FOUND, "Not found", &text, hint);
+            }
             ApiError::Rejected { hint, .. } => (StatusCode::CONFLICT, FAILED, hint.as_str()),
             ApiError::Exhausted(_) => (StatusCode::TOO_MANY_REQUESTS, "Too many requests", ""),
             ApiError::Unavailable(_) => (
@@ -455,7 +464,11 @@ impl IntoResponse for PageError {
             | ApiError::Conflict { .. }
             | ApiError::CursorOutOfRange { .. } => (StatusCode::UNPROCESSABLE_ENTITY, FAILED, ""),
             ApiError::Unauthenticated(_) => (StatusCode::UNAUTHORIZED, "Sign-in required", ""),
-            ApiError::Denied { hint, .. } => (StatusCode::FORBIDDEN, "Permission denied", *hint),
+            ApiError::Denied { message, hint } => {
+                let text = fields::sentences(message.trim_start_matches("permission denied: "), "");
+                let hint = fields::sentences(&hint.replace("use a", "sign in with a"), "");
+                return refused(StatusCode::FORBIDDEN, "Permission denied", &text, &hint);
+            }
             ApiError::Unimplemented(_) | ApiError::Internal(_) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, FAILED, "")
             }

@@ -69,6 +69,7 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/reports/uptime" reports::page;
     Get       "/reports/uptime.csv" reports::csv;
 
+    Get       "/alerts" channels::redirect;
     Get       "/alerts/channels" channels::page;
     Get       "/new/channel/{kind}" channels::form::new;
     LargePost "/new/channel/{kind}" channels::form::add;
@@ -108,6 +109,7 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/agents/tokens/{id}" agents::add::token;
     Post      "/agents/tokens/{id}/revoke" agents::revoke::token;
 
+    Get       "/settings" settings::redirect;
     Get       "/settings/members" settings::members::page;
     Post      "/settings/members" settings::members::invite;
     // A rejected change shows the list at the form's path, which the page then reloads.

@@ -2,11 +2,14 @@
 //! role can view the plan. Diagnostics are for operators, and the other pages for admins.
 
 use axum::http::StatusCode;
+use axum::response::Response;
 use vigilmon_common::account::MemberRole;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
 use super::fields::in_words;
+use super::see_other;
+use crate::api::{RequiredRole, Viewer};
 
 pub(super) mod audit;
 pub(super) mod diagnostics;
@@ -26,6 +29,14 @@ const FIELDS: [&str; 7] = [
     "role",
     "ttl",
 ];
+
+/// Redirects to the first page that the user's role can view.
+pub(super) async fn redirect(ctx: Viewer) -> Response {
+    see_other(match ctx.has_role(RequiredRole::Admin) {
+        true => "/settings/members",
+        false => "/settings/plan",
+    })
+}
 
 /// The errors of a form that is displayed again with its input.
 pub(super) struct FormErrors(pub(super) Problems);

@@ -11,6 +11,8 @@ pub(super) mod form;
 pub(super) mod list;
 
 const LIST: &str = "/alerts/silences";
+/// The duration that forms propose for a new silence.
+pub(super) const DEFAULT_DURATION: &str = "1h";
 /// The most silences that the banner lists.
 const LISTED_MAX: usize = 5;
 

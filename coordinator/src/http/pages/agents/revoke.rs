@@ -7,7 +7,12 @@ use vigilmon_common::plural::counted;
 
 use super::AgentToken;
 use crate::api::{self, Admin, AgentView};
+use crate::http::pages::code_spans::CodeSpans;
 use crate::http::pages::{PageResult, see_other};
+
+/// The label of the tokens that `vigilmon up` creates for its own agents. When it starts, it replaces
+/// those that are revoked.
+const BUILT_IN_LABEL: &str = "vigilmon up";
 
 /// The agents and monitors of one region.
 pub(super) struct RegionUse<'a> {
@@ -21,8 +26,10 @@ pub(super) struct RegionUse<'a> {
 pub(super) struct Confirmation {
     /// Empty if the region has another connected agent.
     pub(super) last_agent: String,
-    pub(super) token: &'static str,
-    /// The label of the checkbox that also revokes the token. `None` if the token is no longer valid.
+    pub(super) consequence: CodeSpans,
+    /// Whether the token is always revoked too, because it serves only this agent.
+    pub(super) includes_token: bool,
+    /// The label of the checkbox that also revokes the token, if there is a choice.
     pub(super) revoke_token: Option<String>,
 }
 
@@ -43,16 +50,31 @@ impl Confirmation {
             ),
         };
         let sharing = others.filter(|it| it.record.token == record.token).count();
+        let (includes_token, consequence) = match token {
+            None => (
+                false,
+                "This cannot be undone. Its token is no longer valid, so it cannot enroll again.",
+            ),
+            Some(token) if token.label == BUILT_IN_LABEL && sharing == 0 => (
+                true,
+                "It is a built-in agent, and its token is revoked too. To get it back, restart \
+                 `vigilmon up`. To keep it off, remove its region from `--regions`.",
+            ),
+            Some(token) if token.agent_name.is_empty() => (
+                false,
+                "This cannot be undone. Unless you also revoke its token, the token can enroll an \
+                 agent under another name.",
+            ),
+            Some(_) => (
+                true,
+                "This cannot be undone. Its token is bound to this name and is revoked too.",
+            ),
+        };
         Self {
             last_agent,
-            token: match token {
-                None => "Its token is no longer valid, so it cannot enroll again.",
-                Some(token) if token.agent_name.is_empty() => {
-                    "Its token stays valid and can enroll an agent under another name."
-                }
-                Some(_) => "Its token is bound to this name, so it cannot enroll another agent.",
-            },
-            revoke_token: token.map(|_| match sharing {
+            consequence: CodeSpans::new(consequence),
+            includes_token,
+            revoke_token: token.filter(|_| !includes_token).map(|_| match sharing {
                 0 => "Also revoke its token".to_owned(),
                 count => format!(
                     "Also revoke its token, and with it {}",
@@ -66,7 +88,7 @@ impl Confirmation {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Input {
-    /// Not empty if the checkbox is selected.
+    /// Not empty if the token is revoked too.
     revoke_token: String,
 }
 

@@ -12,6 +12,7 @@ use vigilmon_proto::v1::{self, FindingLevel};
 use super::HERE;
 use crate::api::{self, Operator, Viewer};
 use crate::http::pages::code_spans::CodeSpans;
+use crate::http::pages::form_page::Link;
 use crate::http::pages::format::When;
 use crate::http::pages::{Frame, PageResult, Pages, Wanted};
 
@@ -39,6 +40,8 @@ struct Row {
     check: String,
     text: CodeSpans,
     remedy: Option<CodeSpans>,
+    /// A page of the `default` project that replaces the remedy's command.
+    link: Option<Link>,
 }
 
 pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> PageResult {
@@ -86,11 +89,20 @@ impl Row {
             FindingLevel::Warn => (1, "degraded", "warning"),
             FindingLevel::Ok => (2, "up", "ok"),
         };
+        let incident = finding.remedy.strip_prefix("run `vigilmon incident show ");
+        let link = match incident.and_then(|rest| rest.strip_suffix('`')) {
+            Some(id) => Some(Link::to(format!("/incidents/{id}"), "View incident")),
+            None if finding.check == "silences" && !finding.remedy.is_empty() => {
+                Some(Link::to("/alerts/silences", "View or end silences"))
+            }
+            None => None,
+        };
         Self {
+            link,
             rank,
             class,
             level,
-            check: finding.check,
+            check: finding.check.replace("alarms", "alerts"),
             text: CodeSpans::new(finding.text),
             remedy: (!finding.remedy.is_empty()).then(|| CodeSpans::new(finding.remedy)),
         }

@@ -3,11 +3,12 @@
 use axum::Form as Posted;
 use axum::extract::State;
 use axum::response::Response;
-use vigilmon_common::problem::Problems;
+use vigilmon_common::duration;
+use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_proto::keys::{MAINTENANCE, SILENCE};
 use vigilmon_proto::v1;
 
-use super::LIST;
+use super::{DEFAULT_DURATION, LIST};
 use crate::api::silence::{create, validate_create};
 use crate::api::{Editor, Object, not_found};
 use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
@@ -30,7 +31,7 @@ static LAYOUT: Layout = Layout {
                     .hint("One name per line. Leave empty to select by label."),
                 look("labels", "Labels").only_for("selected").like("team=web")
                     .hint("Match only monitors and heartbeats with all of these labels. One key=value pair per line."),
-                look("at", "Start time").short().like("now").hint("Such as 22:00 or 2027-03-28 02:30."),
+                look("at", "Start time").short().like("now").hint("Such as 22:00 or 2027-04-15 22:00."),
                 look("tz", "Time zone").short().time_zones()
                     .hint("If daylight saving time skips or repeats a time, both interpretations are covered."),
                 look("for", "Duration").suggest(&["30m", "1h", "2h", "4h", "8h", "1d", "7d"])
@@ -38,14 +39,14 @@ static LAYOUT: Layout = Layout {
                 look("until", "End time").short().hint("Instead of a duration. Same format as the start time."),
                 look("every", "Repeat").choices(&[("", "Never"), ("daily", "Daily"), ("weekly", "Weekly")])
                     .hint("Weekly repeats on the weekday of the start."),
-                look("cron", "Cron expression").short()
-                    .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
                 look("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
             ],
         },
         Group {
             title: "Advanced",
             looks: &[
+                look("cron", "Cron expression").short()
+                    .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
                 look("severity", "Severities").hint("Select none to hold notifications of all severities."),
                 look("channel", "Channels").channels().hint("Select none to hold notifications to all channels."),
             ],
@@ -54,18 +55,14 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The API's errors refer to CLI flags. Longer phrases precede the flags that they contain.
-const FORM_WORDING: [(&str, &str); 9] = [
+const FORM_WORDING: [(&str, &str); 8] = [
     (
         "specify --for 2h or --until 07:00",
         "enter a duration or an end time",
     ),
     ("add --at, such as --at 22:00", "enter one, such as 22:00"),
     ("add it first, or remove the matcher", "check the spelling"),
-    (
-        "ends before it starts",
-        "ends in the past or before it starts",
-    ),
-    ("--at and --tz", "the start time and the time zone"),
+    ("'2027-03-28 02:30'", "2027-04-15 22:00"),
     ("--at", "a start time"),
     ("--every", "Repeat"),
     ("--for", "a duration"),
@@ -168,6 +165,7 @@ impl<'a> SilenceForm<'a> {
     fn begin(&self, params: &Params) -> Response {
         let name = |reference: &str| watched_name(self.asking.ctx, reference);
         let mut given = Given::default();
+        given.set("for", DEFAULT_DURATION);
         given.set_lines("monitor", params.all("monitor").map(name).collect());
         given.set_lines("labels", params.all("label").map(str::to_owned).collect());
         self.render(&given, &Problems::none())
@@ -182,6 +180,7 @@ impl<'a> SilenceForm<'a> {
         // In a rejected form, an empty time zone was submitted and means UTC.
         if problems.is_empty() {
             page.fields.default_to_local_zone("tz");
+            page.fields.begin();
         }
         page.answer(&self.asking.wanted)
     }
@@ -194,7 +193,7 @@ impl<'a> SilenceForm<'a> {
         let request = self.request(given.clone(), &mut problems);
         match submit(self.asking.ctx, problems, request, validate_create, create).await {
             Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
-            Err(error) => Ok(self.render(&given, &in_form_wording(&of_fields(error)?))),
+            Err(error) => Ok(self.render(&given, &in_form_wording(&given, &of_fields(error)?))),
         }
     }
 
@@ -239,13 +238,36 @@ impl<'a> SilenceForm<'a> {
     }
 }
 
-fn in_form_wording(problems: &Problems) -> Problems {
+/// The field and the error for a silence that would never be active. The API reports every cause at
+/// the duration or the end time.
+fn never_active(given: &Given, problem: &Problem) -> (&'static str, &'static str) {
+    let is_zero = duration::parse(given.one("for").trim()).is_ok_and(|length| length.is_zero());
+    if is_zero {
+        ("for", "the duration must be greater than zero")
+    } else if !given.one("cron").trim().is_empty() {
+        ("cron", "this expression matches no future time")
+    } else if problem.field == "until" {
+        (
+            "until",
+            "the end time must be in the future and after the start time",
+        )
+    } else {
+        ("at", "with this start time, the silence ends in the past")
+    }
+}
+
+fn in_form_wording(given: &Given, problems: &Problems) -> Problems {
     let reword = |text: &str| {
         let phrases = FORM_WORDING.iter();
         phrases.fold(text.to_owned(), |text, (cli, form)| text.replace(cli, form))
     };
     let mut reworded = Problems::none();
     for problem in problems.as_slice() {
+        if problem.message.ends_with("ends before it starts") {
+            let (field, message) = never_active(given, problem);
+            reworded.add(field, message, "");
+            continue;
+        }
         reworded.add(
             &problem.field,
             reword(&problem.message),

@@ -108,6 +108,8 @@ impl<'a> Entry<'a> {
 struct Row {
     id: String,
     name: String,
+    /// What the CLI and notifications call a silence without a name.
+    short_id: Option<String>,
     is_maintenance: bool,
     reason: String,
     creator: String,
@@ -136,10 +138,8 @@ impl Row {
         };
         Self {
             id: silence.id.to_string(),
-            name: match silence.is_named() {
-                true => silence.name(),
-                false => format!("Silence {}", silence.name()),
-            },
+            name: heading(silence),
+            short_id: (!silence.is_named()).then(|| silence.name()),
             is_maintenance: silence.maintenance.is_some(),
             reason: silence.reason.clone(),
             creator: silence.created_by.clone(),
@@ -175,6 +175,26 @@ fn matching<'a>(silence: &Silence, watched: &WatchedByName<'a>) -> Vec<&'a str> 
         watched.values().find_map(matched).into_iter().collect()
     } else {
         watched.values().filter_map(matched).collect()
+    }
+}
+
+/// The name of a silence, or else its reason, or else what it matches.
+fn heading(silence: &Silence) -> String {
+    if silence.is_named() {
+        return silence.name();
+    }
+    if !silence.reason.is_empty() {
+        return silence.reason.clone();
+    }
+    let names = silence.monitors.iter().map(ToString::to_string);
+    let labels = silence
+        .labels
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"));
+    let matchers: Vec<String> = names.chain(labels).collect();
+    match matchers.is_empty() {
+        true => "All monitors and heartbeats".to_owned(),
+        false => abbreviated(matchers.iter().map(String::as_str)),
     }
 }
 
