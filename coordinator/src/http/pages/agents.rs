@@ -247,7 +247,9 @@ impl Fleet<'_> {
                 .first()
                 .map_or(AgentState::Connected, |it| it.state),
             is_connected: agent.session.is_some(),
-            since: record.revoked_at.map_or(When::ongoing(agent.since), When::ago),
+            since: record
+                .revoked_at
+                .map_or(When::ongoing(agent.since), When::ago),
             monitors: counted(agent.monitors, "monitor"),
             build: record.build.clone(),
             load: load(agent).unwrap_or_default(),
