@@ -48,9 +48,8 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     assert_eq!(browser.eval("document.getElementById('tz').value"), zone);
     fits(&browser, "the silence form");
     browser.eval(
-        "{ const picker = document.querySelector('#until ~ input');
-           picker.value = '2099-01-02T03:04';
-           picker.dispatchEvent(new Event('input')); }",
+        "Object.assign(document.querySelector('#until ~ input'), { value: '2099-01-02T03:04' })
+           .dispatchEvent(new Event('input'))",
     );
     let ends =
         browser.eval("['for', 'until'].map((id) => document.getElementById(id).value).join()");
