@@ -64,8 +64,8 @@ pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
 pub use surroundings::{Coordinators, Enrollment, Surroundings};
 
 pub(crate) use crate::engine::{
-    AgentView, CheckRow, IncidentPlace, MonitorHistory, Object, PublicPage, Standing, UptimeLately,
-    Waiting,
+    AgentView, Catalog, CatalogEntry, CheckRow, IncidentPlace, MonitorHistory, Object, PublicPage,
+    Standing, UptimeLately, Waiting, alphabetical,
 };
 pub(crate) use crate::store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionResult};
 

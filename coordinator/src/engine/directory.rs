@@ -2,7 +2,7 @@
 //! commit, and the API layer reads it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use vigilmon_common::decide::View;
 use vigilmon_common::fleet::presence::LOST_AFTER;
@@ -26,12 +26,14 @@ use vigilmon_common::session::messages::Health;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 
+mod catalog;
 mod heartbeats;
 mod index;
 mod load;
 mod quota;
 mod status_pages;
 
+pub(crate) use catalog::{Catalog, CatalogEntry, alphabetical};
 pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
 use index::Entries;
 pub(crate) use index::{Index, Key};
@@ -93,6 +95,7 @@ pub struct Directory {
     entries: Entries,
     monitors: HashMap<MonitorId, Arc<Monitor>>,
     names: BTreeMap<Name, MonitorId>,
+    catalog: OnceLock<Arc<Catalog>>,
     heartbeats: heartbeats::Heartbeats,
     channels: BTreeMap<ChannelId, Channel>,
     routes: BTreeMap<RouteId, Route>,
@@ -148,9 +151,10 @@ impl Directory {
         self.names.values().filter_map(|id| self.monitors.get(id))
     }
 
-    /// All monitors in no particular order, which saves a lookup for each.
-    pub(crate) fn monitors_unordered(&self) -> impl Iterator<Item = &Arc<Monitor>> {
-        self.monitors.values()
+    /// The monitors in display order.
+    pub(crate) fn catalog(&self) -> Arc<Catalog> {
+        let build = || Arc::new(Catalog::new(self.monitors()));
+        Arc::clone(self.catalog.get_or_init(build))
     }
 
     /// The monitor of this name.
@@ -160,6 +164,7 @@ impl Directory {
     }
 
     pub(crate) fn put_monitor(&mut self, monitor: Arc<Monitor>) {
+        self.catalog.take();
         if let Some(former) = self.monitors.get(&monitor.id) {
             self.names.remove(&former.spec.name);
         }
@@ -169,6 +174,7 @@ impl Directory {
     }
 
     pub(crate) fn remove_monitor(&mut self, id: MonitorId) {
+        self.catalog.take();
         if let Some(former) = self.monitors.remove(&id) {
             self.entries.remove(&Key::Monitor(id));
             self.names.remove(&former.spec.name);

@@ -42,11 +42,11 @@ pub use configuration::{Configuration, Plan, Save, Wanted, WantedChannel, Wanted
 #[cfg(test)]
 pub(crate) use context::NoopNotifier;
 pub use context::Notifier;
-pub(crate) use directory::Key;
 pub use directory::{
     AgentState, AgentView, CREATED_BY, Directory, PingTarget, PublicPage, SharedDirectory,
     SlugRefusal,
 };
+pub(crate) use directory::{Catalog, CatalogEntry, Key, alphabetical};
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
 pub(crate) use fleet::RegionSettings;

@@ -13,7 +13,7 @@ use vigilmon_common::references::{Edit, Updates};
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::time::Time;
 
-use crate::engine::{AgentView, Directory, PublicPage};
+use crate::engine::{AgentView, Catalog, Directory, PublicPage};
 use crate::store::RegionRecord;
 
 /// A project's resources. This holds the directory's read lock, which most methods of a context also
@@ -30,7 +30,7 @@ impl Resources<'_> {
         pub(crate) fn monitor(reference: &str) -> Option<&Arc<Monitor>>;
         pub(crate) fn monitor_by_id(id: MonitorId) -> Option<&Arc<Monitor>>;
         pub(crate) fn monitors() -> impl Iterator<Item = &Arc<Monitor>>;
-        pub(crate) fn monitors_unordered() -> impl Iterator<Item = &Arc<Monitor>>;
+        pub(crate) fn catalog() -> Arc<Catalog>;
         pub(crate) fn heartbeat_by_id(id: MonitorId) -> Option<&Arc<Heartbeat>>;
         pub(crate) fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;
         pub(crate) fn watched_name(id: MonitorId) -> Option<Name>;

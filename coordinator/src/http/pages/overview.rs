@@ -5,7 +5,6 @@ use axum::extract::State;
 use vigilmon_common::decide::{Status, StatusSummary};
 
 use self::controls::Controls;
-pub(super) use self::order::alphabetical;
 pub(super) use self::query::{OverviewQuery, label};
 use self::rows::Section;
 use super::bulk::Notice;

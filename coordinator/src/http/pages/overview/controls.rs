@@ -8,12 +8,10 @@ use vigilmon_common::uptime::LATELY;
 use super::order::Sort;
 use super::query::{LABEL_FILTERS_MAX, LabelFilter, OverviewQuery};
 use super::rows::shortened;
-use crate::api::Resources;
+use crate::api::{Catalog, Resources};
 use crate::http::pages::uptime;
 
-/// The limits of what the menus offer. The URL and the search accept any label and region.
-const KEYS_MAX: usize = 32;
-const VALUES_MAX: usize = 25;
+/// The most regions that a menu offers. The URL accepts any region.
 const REGIONS_MAX: usize = 50;
 /// The total size of the label values in one menu, in bytes. Keys are offered in any case.
 const VALUE_BYTES_MAX: usize = 1200;
@@ -92,41 +90,20 @@ impl Menu {
     }
 }
 
-/// The types and labels in use.
-#[derive(Default)]
-struct InUse<'a> {
-    kinds: BTreeSet<&'static str>,
-    /// Has one value more than [`VALUES_MAX`] for a key with too many values.
-    labels: BTreeMap<&'a str, BTreeSet<&'a str>>,
+/// The label menus for the labels in use.
+struct LabelMenus<'a> {
+    labels: &'a BTreeMap<String, BTreeSet<String>>,
 }
 
-impl<'a> InUse<'a> {
-    fn collect(directory: &'a Resources<'_>) -> Self {
-        let mut found = Self::default();
-        for monitor in directory.monitors_unordered() {
-            found.kinds.insert(monitor.spec.kind.as_str());
-            for (key, value) in &monitor.spec.labels {
-                let values = found.labels.entry(key).or_default();
-                if values.len() <= VALUES_MAX {
-                    values.insert(value.trim());
-                }
-                if found.labels.len() > KEYS_MAX {
-                    found.labels.pop_last();
-                }
-            }
-        }
-        found
-    }
-
+impl LabelMenus<'_> {
     /// The choices for one key. Its values are included if all of them fit into `budget`.
     fn label_choices(&self, key: &str, budget: &mut usize) -> Vec<Choice> {
         let mut filters = vec![LabelFilter::Present(key.to_owned())];
         if let Some(values) = self.labels.get(key) {
             let size: usize = values.iter().map(|value| key.len() + value.len()).sum();
-            if values.len() <= VALUES_MAX && size <= *budget {
+            if values.len() <= Catalog::VALUES_MAX && size <= *budget {
                 *budget -= size;
-                let equals =
-                    |value: &&str| LabelFilter::Equals(key.to_owned(), (*value).to_owned());
+                let equals = |value: &String| LabelFilter::Equals(key.to_owned(), value.clone());
                 filters.extend(values.iter().map(equals));
             }
         }
@@ -150,7 +127,12 @@ impl<'a> InUse<'a> {
             menus.push(menu.removable(query, |view| view.labels.retain(|one| one != filter)));
         }
         let is_unused = |key: &&str| query.labels.iter().all(|filter| filter.key() != *key);
-        let unused: Vec<&str> = self.labels.keys().copied().filter(is_unused).collect();
+        let unused: Vec<&str> = self
+            .labels
+            .keys()
+            .map(String::as_str)
+            .filter(is_unused)
+            .collect();
         if !unused.is_empty() && menus.len() < LABEL_FILTERS_MAX {
             let title = match menus.is_empty() {
                 true => "All labels",
@@ -178,8 +160,9 @@ fn optional(menu: Menu, none: &str, selected: Option<Choice>, useful: usize) -> 
 
 impl Controls {
     pub(super) fn new(directory: &Resources<'_>, query: &OverviewQuery) -> Self {
-        let in_use = InUse::collect(directory);
-        let mut filters = in_use.label_menus(query);
+        let in_use = directory.catalog();
+        let labels = &in_use.labels;
+        let mut filters = LabelMenus { labels }.label_menus(query);
 
         let kind = |kind: &str| Choice::new(kind, &kind.to_uppercase());
         let kinds = in_use.kinds.iter().copied().map(kind).collect();
@@ -199,7 +182,7 @@ impl Controls {
         filters.extend(regions.map(|menu| menu.removable(query, |view| view.region = None)));
 
         let group = |key: &str| Choice::new(key, &format!("Group by {key}"));
-        let groups = in_use.labels.keys().copied().map(group).collect();
+        let groups = labels.keys().map(String::as_str).map(group).collect();
         let groups = Menu::new("group", "Group by label", groups);
         let groups = optional(groups, "No groups", query.group.as_deref().map(group), 1);
 

@@ -71,91 +71,50 @@ impl Sort {
         }
     }
 
-    /// Compares two monitors by sort value, then by name. Missing values come last in both directions.
-    pub(super) fn compare<T: Ord>(self, a: (Option<T>, &str), b: (Option<T>, &str)) -> Ordering {
+    /// Compares two monitors by sort value, then by their position in the order of names. Missing
+    /// values come last in both directions.
+    pub(super) fn compare<T: Ord>(self, a: (Option<T>, usize), b: (Option<T>, usize)) -> Ordering {
         let directed = |order: Ordering| match self.reversed {
             true => order.reverse(),
             false => order,
         };
         if self.key == SortKey::Name {
-            return directed(alphabetical(a.1, b.1));
+            return directed(a.1.cmp(&b.1));
         }
         let by_value = match (a.0, b.0) {
             (Some(a), Some(b)) => directed(a.cmp(&b)),
             (a, b) => a.is_none().cmp(&b.is_none()),
         };
-        by_value.then_with(|| alphabetical(a.1, b.1))
+        by_value.then(a.1.cmp(&b.1))
     }
-}
-
-/// Compares texts without regard to case, and numbers in them by value: `svc-2` precedes `svc-10`.
-/// Only identical texts are equal, so paging is stable.
-pub(crate) fn alphabetical(a: &str, b: &str) -> Ordering {
-    // Generated names have long common prefixes. The skipped part must not end within a number.
-    let mut common = a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
-    while !a.is_char_boundary(common) {
-        common -= 1;
-    }
-    let common = a[..common]
-        .trim_end_matches(|it: char| it.is_ascii_digit())
-        .len();
-    let (a, b) = (&a[common..], &b[common..]);
-    sort_keys(a).cmp(sort_keys(b)).then_with(|| a.cmp(b))
-}
-
-/// A key for each character and each number. Numbers compare by their length, then by their digits.
-fn sort_keys(mut text: &str) -> impl Iterator<Item = (char, usize, &str)> {
-    std::iter::from_fn(move || {
-        let first = text.chars().next()?;
-        let length = text.bytes().take_while(u8::is_ascii_digit).count();
-        let (head, rest) = text.split_at(length.max(first.len_utf8()));
-        text = rest;
-        if length == 0 {
-            return Some((first.to_lowercase().next()?, 0, ""));
-        }
-        let digits = head.trim_start_matches('0');
-        Some(('0', digits.len(), digits))
-    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn sorted(sort: &str) -> [&'static str; 5] {
+    fn sorted(sort: &str) -> [usize; 5] {
         let sort = Sort::parse(sort).unwrap();
         let mut monitors = [
-            (None, "api"),
-            (Some(2), "Öl"),
-            (Some(1), "Web"),
-            (Some(2), "äther"),
-            (None, "API"),
+            (None, 1),
+            (Some(2), 4),
+            (Some(1), 2),
+            (Some(2), 3),
+            (None, 0),
         ];
         monitors.sort_by(|a, b| sort.compare(*a, *b));
-        monitors.map(|(_, name)| name)
+        monitors.map(|(_, position)| position)
     }
 
     #[test]
-    fn numbers_in_names_sort_by_value() {
-        let names = [
-            "s", "s-01", "s-1", "s-1a", "S-2", "s-10", "s-19", "s-100", "s-a",
-        ];
-        for (i, a) in names.iter().enumerate() {
-            for (j, b) in names.iter().enumerate() {
-                assert_eq!(alphabetical(a, b), i.cmp(&j), "{a} and {b}");
-            }
-        }
-    }
-
-    #[test]
-    fn names_sort_without_regard_to_case() {
-        assert_eq!(sorted("name"), ["API", "api", "Web", "äther", "Öl"]);
-        assert_eq!(sorted("-name"), ["Öl", "äther", "Web", "api", "API"]);
+    fn the_order_of_names_ignores_values() {
+        assert_eq!(sorted("name"), [0, 1, 2, 3, 4]);
+        assert_eq!(sorted("-name"), [4, 3, 2, 1, 0]);
     }
 
     #[test]
     fn missing_values_sort_last_in_both_directions() {
-        assert_eq!(sorted("uptime"), ["Web", "äther", "Öl", "API", "api"]);
-        assert_eq!(sorted("-uptime"), ["äther", "Öl", "Web", "API", "api"]);
+        assert_eq!(sorted("uptime"), [2, 3, 4, 0, 1]);
+        assert_eq!(sorted("-uptime"), [3, 4, 2, 0, 1]);
     }
 }

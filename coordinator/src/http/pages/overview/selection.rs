@@ -4,19 +4,17 @@
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::decide::{Readings, StatusSummary};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::Monitor;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{LATELY, Percent};
 
-use super::order::{Sort, SortKey, alphabetical};
+use super::order::{Sort, SortKey};
 use super::query::{OverviewQuery, label};
 use super::{Counts, HEALTHY, rank};
-use crate::api::Viewer;
+use crate::api::{CatalogEntry, Viewer, alphabetical};
 use crate::http::pages::list::{PAGE, Selected, Window};
 
 /// The groups of a page share its rows, so each of them can show at least two.
@@ -47,45 +45,44 @@ enum Value {
     Expiry(Time),
 }
 
-struct Entry {
-    monitor: Arc<Monitor>,
+struct Entry<'a> {
+    listed: &'a CatalogEntry,
+    /// The position in the order of names.
+    position: usize,
     summary: StatusSummary,
     value: Option<Value>,
 }
 
-impl Entry {
+impl Entry<'_> {
     fn compare(&self, other: &Self, sort: Sort) -> Ordering {
-        sort.compare(
-            (self.value, self.monitor.spec.name.as_str()),
-            (other.value, other.monitor.spec.name.as_str()),
-        )
+        sort.compare((self.value, self.position), (other.value, other.position))
     }
 }
 
 /// Selects the page of a view. The caller must not hold the directory lock.
 pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
+    let catalog = ctx.resources().catalog();
+    let mut entries = Vec::with_capacity(catalog.monitors.len());
+    let statuses = ctx.statuses().read();
+    for (position, listed) in catalog.monitors.iter().enumerate() {
+        entries.extend(statuses.get(&listed.id).map(|&summary| Entry {
+            listed,
+            position,
+            summary,
+            value: None,
+        }));
+    }
+    drop(statuses);
+    let exist = entries.len();
+    if query.is_filtered() {
+        entries.retain(|entry| query.matches(&entry.listed.monitor));
+    }
     let mut counts = Counts::default();
-    let mut exist = 0;
-    let mut entries = Vec::new();
-    {
-        let (directory, statuses) = (ctx.resources(), ctx.statuses().read());
-        for monitor in directory.monitors_unordered() {
-            let Some(&summary) = statuses.get(&monitor.id) else {
-                continue;
-            };
-            exist += 1;
-            if !query.matches(monitor) {
-                continue;
-            }
-            counts[rank(&summary)] += 1;
-            if query.status.is_none_or(|status| status == rank(&summary)) {
-                entries.push(Entry {
-                    monitor: Arc::clone(monitor),
-                    summary,
-                    value: None,
-                });
-            }
-        }
+    for entry in &entries {
+        counts[rank(&entry.summary)] += 1;
+    }
+    if let Some(status) = query.status {
+        entries.retain(|entry| rank(&entry.summary) == status);
     }
     set_sort_values(ctx, query, &mut entries);
     let (window, ids, groups) = match &query.group {
@@ -97,7 +94,7 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         None => {
             let window = Window::new(query.page, PAGE, entries.len());
             let shown = window.sort(&mut entries, |a, b| a.compare(b, query.sort));
-            let ids = shown.iter().map(|entry| entry.monitor.id);
+            let ids = shown.iter().map(|entry| entry.listed.id);
             (window, ids.collect(), Vec::new())
         }
     };
@@ -110,11 +107,11 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     Selection { selected, groups }
 }
 
-fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry]) {
-    let from_readings = |entries: &mut [Entry], value: fn(&Readings) -> Option<Value>| {
+fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>]) {
+    let from_readings = |entries: &mut [Entry<'_>], value: fn(&Readings) -> Option<Value>| {
         let readings = ctx.readings().read();
         for entry in entries {
-            entry.value = readings.get(&entry.monitor.id).and_then(value);
+            entry.value = readings.get(&entry.listed.id).and_then(value);
         }
     };
     match query.sort.key {
@@ -127,7 +124,7 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry]) {
             }
         }
         SortKey::Uptime => {
-            let monitors = entries.iter().map(|entry| &entry.monitor);
+            let monitors = entries.iter().map(|entry| entry.listed);
             let monitors: Vec<_> = monitors.map(|one| (one.id, one.created_at)).collect();
             let uptimes = ctx.recent_uptime(&monitors, LATELY[query.period].1);
             for (entry, uptime) in entries.iter_mut().zip(uptimes) {
@@ -149,12 +146,16 @@ pub(super) fn worst(counts: &Counts) -> usize {
 }
 
 /// Selects a page of groups: the worst first, then by value, and the monitors without the label last.
-fn grouped(entries: &[Entry], key: &str, query: &OverviewQuery) -> (Window, Vec<SelectedGroup>) {
+fn grouped(
+    entries: &[Entry<'_>],
+    key: &str,
+    query: &OverviewQuery,
+) -> (Window, Vec<SelectedGroup>) {
     let mut groups: Vec<(Option<&str>, Counts)> = Vec::new();
     let mut index_of_value = HashMap::new();
     let mut group_of_entry = Vec::with_capacity(entries.len());
     for entry in entries {
-        let value = label(&entry.monitor.spec.labels, key);
+        let value = label(&entry.listed.monitor.spec.labels, key);
         let index = *index_of_value.entry(value).or_insert_with(|| {
             groups.push((value, Counts::default()));
             groups.len() - 1
@@ -172,7 +173,7 @@ fn grouped(entries: &[Entry], key: &str, query: &OverviewQuery) -> (Window, Vec<
         ((a, _), (b, _)) => a.is_none().cmp(&b.is_none()),
     });
 
-    let mut members: Vec<Vec<&Entry>> = vec![Vec::new(); shown.len()];
+    let mut members: Vec<Vec<&Entry<'_>>> = vec![Vec::new(); shown.len()];
     for (entry, group) in entries.iter().zip(group_of_entry) {
         if let Some(place) = shown.iter().position(|index| *index == group) {
             members[place].push(entry);
@@ -187,7 +188,7 @@ fn grouped(entries: &[Entry], key: &str, query: &OverviewQuery) -> (Window, Vec<
         selected.push(SelectedGroup {
             value: value.map(str::to_owned),
             counts,
-            ids: first.iter().map(|entry| entry.monitor.id).collect(),
+            ids: first.iter().map(|entry| entry.listed.id).collect(),
         });
     }
     (window, selected)

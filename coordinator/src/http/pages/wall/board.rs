@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
 
-use crate::http::pages::overview::alphabetical;
+use crate::api::alphabetical;
 
 /// The most problems that get a card.
 const CARDS_MAX: usize = 12;
