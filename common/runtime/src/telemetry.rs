@@ -72,6 +72,8 @@ pub fn check(filter: &str) -> Result<(), InvalidLogging> {
 pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parse(filter)?)
+        // A failed write would be reported with `eprintln!`, which panics if stderr is the cause.
+        .log_internal_errors(false)
         .with_writer(|| MaskedStderr)
         .with_ansi(io::stderr().is_terminal());
     // An error says that a subscriber is set already.

@@ -14,7 +14,7 @@ use vigilmon_tests::namespaces::{self, with_var_lib};
 use vigilmon_tests::network::Network;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::{background, programs, wait};
+use vigilmon_tests::{background, ports, programs, wait};
 
 use crate::scene::SOON;
 
@@ -401,4 +401,22 @@ fn only_sign_in_waits_for_a_server_that_is_starting() {
         assert_eq!(sign_in.log().matches("waiting").count(), 1);
         server.kill();
     }
+}
+
+#[test]
+fn a_coordinator_that_cannot_write_its_log_keeps_running_and_stops_on_sigterm() {
+    let directory = TempDir::with_prefix("vigilmon-full-log-").unwrap();
+    let [http, grpc] = [ports::free(), ports::free()].map(|port| format!("127.0.0.1:{port}"));
+    let full_log = ["sh", "-c", r#"exec "$@" 2>/dev/full"#, "sh"].map(OsString::from);
+    let mut server = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+        .args(["--data", "data", "--http", &http, "--grpc", &grpc])
+        .folder(directory.path())
+        .within(&full_log)
+        .start(&directory.path().join("log"));
+    wait::until_true("the coordinator is ready", SOON, || {
+        server.must_run();
+        background::get(&format!("http://{http}/health/ready")).is_some_and(|it| it.status == 200)
+    });
+    server.signal(Signal::TERM);
+    assert!(server.wait(SOON).success());
 }
