@@ -116,8 +116,9 @@ pub fn payload(message: &Message) -> String {
     let runbook = runbook_link(message).map(|link| format!("<{link}|{RUNBOOK}>"));
     blocks.extend(
         link.into_iter()
-            .chain(runbook.filter(|link| chat::size(link) <= TEXT_MAX))
+            .chain(runbook)
             .chain(ack_link)
+            .filter(|link| chat::size(link) <= TEXT_MAX)
             .map(|link| section(&Section::Mrkdwn(link))),
     );
     if !blocks.is_empty() {
