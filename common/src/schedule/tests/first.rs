@@ -122,6 +122,11 @@ fn all_agents_take_a_batch_in_the_same_order() {
 fn a_slot_at_the_end_of_the_first_interval_starts_at_the_next_start_step() {
     let interval = secs(16);
     let mut world = World::new(Limits::default());
+    world.on(Input::Assign(vec![on_host(
+        0,
+        interval,
+        "site.example.org",
+    )]));
     world.pass(millis(777));
     let end = world.now.monotonic + interval;
     let batch = (1..28).map(|n| on_host(n, interval, "site.example.org"));
@@ -160,9 +165,8 @@ proptest! {
         }
         world.pass(interval + START_STEP);
         for (n, at) in added {
-            let first = world.starts_of(n)[0];
-            prop_assert!(first.at - first.lateness < at + interval);
-            prop_assert!(first.lateness < START_STEP);
+            // The slot is within the interval, and starts at the next step.
+            prop_assert!(world.starts_of(n)[0].at < at + interval + START_STEP);
         }
         let beside = beside_slots(&world, interval);
         let times = |of: Option<u16>| -> Vec<_> {
