@@ -75,7 +75,10 @@ async fn a_restart_keeps_outages_with_their_reason_and_shows_the_gap() {
     assert_eq!(world.states().await, [Up, Down, Up, NoData, Up]);
     let history = world.recent_history().await;
     let (reconstructed, recorded) = history.segments.split_at(history.reconstructed);
-    assert_eq!(reconstructed.last().unwrap().state, NoData);
+    // The uptime log counts the whole minute of the restart, so the gap need not be last.
+    assert!(reconstructed.iter().any(|it| it.state == NoData));
+    assert!(reconstructed.iter().all(|it| it.response_time.is_none()));
+    assert!(recorded.iter().all(|it| it.state == Up));
     assert!(recorded.iter().any(|it| it.response_time.is_some()));
     for segment in world.segments().await.iter().filter(|it| it.state == Down) {
         let cause = &segment.causes.as_slice()[0];
