@@ -125,10 +125,16 @@ impl Scene {
         let (text, kept) = token::for_pings(&self.key);
         let by = Actor::coordinator();
         let made = self.engine.create_heartbeat(by, draft, kept).await;
-        Made {
-            id: made.expect("a good draft").id,
-            token: text,
-        }
+        let id = made.expect("a good draft").id;
+        // Pages omit a heartbeat until its owner has published its first status.
+        let published = async {
+            while self.engine.standing(&[id])[0].is_none() {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        };
+        let published = tokio::time::timeout(PATIENCE, published).await;
+        published.expect("the heartbeat gets a status");
+        Made { id, token: text }
     }
 
     pub(in crate::http) fn stored(&self, name: &str) -> Arc<Heartbeat> {
