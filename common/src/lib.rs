@@ -14,6 +14,7 @@ pub mod certificate;
 pub mod cluster;
 pub mod csv;
 pub mod decide;
+pub mod dependency;
 pub mod difference;
 pub mod duration;
 pub mod exposition;

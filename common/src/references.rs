@@ -4,6 +4,7 @@
 //! |---|---|---|---|
 //! | Route or silence to monitor | Name | Rewritten | Dropped, unless no other monitor remains |
 //! | Status page to monitor | ID | Unaffected | Dropped |
+//! | Dependent to parent | ID | Unaffected | Dropped |
 //! | Silence to channel | ID | Unaffected | Dropped; the silence ends with its last channel |
 //! | Route, step, `notify` or fallback to channel | ID | Unaffected | Rejected ([`channel_users`]) |
 //!
@@ -22,9 +23,13 @@ use crate::monitor::Monitor;
 use crate::name::Name;
 use crate::notify::channel::{Channel, Route};
 use crate::notify::route::RouteNames;
+use crate::plural::counted;
 use crate::silence::Silence;
 use crate::status_page::StatusPage;
 use crate::time::Time;
+
+/// Most dependents that a note lists by name.
+const DEPENDENTS_NAMED_MAX: usize = 10;
 
 /// An edit that can invalidate references.
 #[derive(Clone, Debug)]
@@ -50,6 +55,10 @@ pub struct Referrers<'a> {
     pub silences: &'a [Silence],
     /// All status pages.
     pub status_pages: Vec<&'a StatusPage>,
+    /// At least the monitors that depend directly on a removed monitor or heartbeat.
+    pub monitors: Vec<&'a Arc<Monitor>>,
+    /// At least the heartbeats that depend directly on a removed monitor or heartbeat.
+    pub heartbeats: Vec<&'a Arc<Heartbeat>>,
     /// Whether a monitor or heartbeat has this name, ignoring the edit.
     pub exists: &'a dyn Fn(&Name) -> bool,
 }
@@ -63,6 +72,10 @@ pub struct Updates {
     pub silences: Vec<Silence>,
     /// The status pages to save.
     pub status_pages: Vec<StatusPage>,
+    /// The monitors to save, which lose a parent.
+    pub monitors: Vec<Arc<Monitor>>,
+    /// The heartbeats to save, which lose a parent.
+    pub heartbeats: Vec<Arc<Heartbeat>>,
     /// One sentence for users about each object that a removal affects.
     pub notes: Vec<String>,
 }
@@ -77,12 +90,66 @@ impl Referrers<'_> {
             now,
         };
         let mut notes = Vec::new();
-        Updates {
+        let mut updates = Updates {
             routes: context.update(self.routes.iter().copied(), &mut notes),
             silences: context.update(self.silences.iter(), &mut notes),
             status_pages: context.update(self.status_pages.iter().copied(), &mut notes),
             notes,
+            ..Updates::default()
+        };
+        if let Edit::Remove(removed) = edit {
+            self.drop_parents(removed, now, &mut updates);
         }
+        updates
+    }
+
+    /// Adds one note per removed parent, because it can have thousands of dependents.
+    fn drop_parents(&self, removed: &BTreeMap<MonitorId, Name>, now: Time, updates: &mut Updates) {
+        let mut dependents: BTreeMap<&Name, Vec<Name>> = BTreeMap::new();
+        let mut remaining = |id: MonitorId, name: &Name, parents: &[MonitorId]| {
+            if removed.contains_key(&id) {
+                return None;
+            }
+            let mut kept = Vec::new();
+            for parent in parents {
+                match removed.get(parent) {
+                    Some(lost) => dependents.entry(lost).or_default().push(name.clone()),
+                    None => kept.push(*parent),
+                }
+            }
+            (kept.len() < parents.len()).then_some(kept)
+        };
+        for one in &self.monitors {
+            if let Some(parents) = remaining(one.id, &one.spec.name, &one.spec.depends_on) {
+                let mut saved = one.saved_again(now);
+                saved.spec.depends_on = parents;
+                updates.monitors.push(Arc::new(saved));
+            }
+        }
+        for one in &self.heartbeats {
+            if let Some(parents) = remaining(one.id, &one.spec.name, &one.spec.depends_on) {
+                let mut saved = one.saved_again(now);
+                saved.spec.depends_on = parents;
+                updates.heartbeats.push(Arc::new(saved));
+            }
+        }
+        for (parent, names) in dependents {
+            updates.notes.push(lost_parent_note(parent, names));
+        }
+    }
+}
+
+fn lost_parent_note(parent: &Name, mut dependents: Vec<Name>) -> String {
+    dependents.sort();
+    let named = dependents.iter().take(DEPENDENTS_NAMED_MAX);
+    let mut list = named.map(Name::as_str).collect::<Vec<_>>().join(", ");
+    if dependents.len() > DEPENDENTS_NAMED_MAX {
+        let others = counted(dependents.len() - DEPENDENTS_NAMED_MAX, "other");
+        list = format!("{list} and {others}");
+    }
+    match dependents.len() {
+        1 => format!("{list} no longer depends on {parent}"),
+        _ => format!("{list} no longer depend on {parent}"),
     }
 }
 

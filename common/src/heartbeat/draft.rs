@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::schedule::TIME_ZONE_DEFAULT;
 use super::{Cron, EVERY_MIN, HeartbeatSpec, InvalidSchedule, SPAN_MAX, Schedule, Spelling};
 use crate::annotations::AnnotationsDraft;
+use crate::dependency::check_parents;
 use crate::duration;
 use crate::monitor::draft::{Known, common};
 use crate::problem::Problems;
@@ -35,6 +36,8 @@ pub struct HeartbeatDraft {
     pub labels: Option<BTreeMap<String, String>>,
     /// Channels by name or id.
     pub notify: Option<Vec<String>>,
+    /// The monitors and heartbeats that it depends on, by name or ID.
+    pub depends_on: Option<Vec<String>>,
     /// The description and runbook URL.
     pub annotations: AnnotationsDraft,
 }
@@ -54,6 +57,8 @@ impl HeartbeatDraft {
         let severity = common::severity(self.severity.as_ref(), &mut problems);
         let labels = common::labels(self.labels.as_ref(), &mut problems);
         let notify = common::notify(self.notify.as_ref(), known, &mut problems);
+        let parents = self.depends_on.as_deref().unwrap_or_default();
+        let depends_on = check_parents(parents, name.as_ref(), known.dependencies, &mut problems);
         let annotations = self.annotations.check(&mut problems);
         let (Some(name), Some(schedule)) = (name, schedule) else {
             return Err(problems);
@@ -68,6 +73,7 @@ impl HeartbeatDraft {
             severity,
             labels,
             notify,
+            depends_on,
             annotations,
         })
     }

@@ -117,6 +117,8 @@ pub struct HeartbeatSpec {
     pub labels: BTreeMap<String, String>,
     /// Channels beside those that the routes pick.
     pub notify: Vec<ChannelId>,
+    /// The monitors and heartbeats that it depends on directly.
+    pub depends_on: Vec<MonitorId>,
     /// The description and runbook URL.
     pub annotations: Annotations,
 }

@@ -18,6 +18,7 @@ use super::kind::certificates::ClientCertificate;
 use super::{Kind, KindDraft, MonitorSpec};
 use crate::address::AddressPolicy;
 use crate::annotations::AnnotationsDraft;
+use crate::dependency::{Scope, check_parents};
 use crate::id::ChannelId;
 use crate::name::{Name, Region};
 use crate::problem::Problems;
@@ -73,6 +74,8 @@ pub struct MonitorDraft {
     pub labels: Option<BTreeMap<String, String>>,
     /// Channels by name or id.
     pub notify: Option<Vec<String>>,
+    /// The monitors and heartbeats that it depends on, by name or ID.
+    pub depends_on: Option<Vec<String>>,
     /// The description and runbook URL.
     pub annotations: AnnotationsDraft,
 }
@@ -89,6 +92,8 @@ pub struct Known<'a> {
     pub addresses: Option<&'a AddressPolicy>,
     /// Says what is wrong with a certificate and the key that is given for it.
     pub client_certificates: Option<CheckClientCertificate>,
+    /// The monitors and heartbeats that exist, and their dependencies.
+    pub dependencies: Option<Scope<'a>>,
 }
 
 /// Says what is wrong with a certificate and its key, in one line that shows nothing of either.
@@ -112,6 +117,8 @@ impl MonitorDraft {
         let severity = common::severity(self.severity.as_ref(), &mut problems);
         let labels = common::labels(self.labels.as_ref(), &mut problems);
         let notify = common::notify(self.notify.as_ref(), known, &mut problems);
+        let parents = self.depends_on.as_deref().unwrap_or_default();
+        let depends_on = check_parents(parents, name.as_ref(), known.dependencies, &mut problems);
         let annotations = self.annotations.check(&mut problems);
         let regional_after = self
             .regional_after
@@ -132,6 +139,7 @@ impl MonitorDraft {
             severity,
             labels,
             notify,
+            depends_on,
             annotations,
         };
         check_size(&spec, &mut problems);

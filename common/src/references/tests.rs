@@ -43,6 +43,8 @@ fn follow(routes: Vec<&Route>, silences: &[Silence], edit: &Edit) -> Updates {
         routes,
         silences,
         status_pages: Vec::new(),
+        monitors: Vec::new(),
+        heartbeats: Vec::new(),
         exists: &|name| name.as_str() != "stale",
     };
     referrers.follow(edit, NOW)
@@ -104,4 +106,48 @@ fn a_silence_ends_with_its_last_channel() {
     assert!(!narrowed.is_over(NOW));
     assert_eq!(ended.channels, [channel(1)]);
     assert!(ended.is_over(NOW));
+}
+
+#[test]
+fn dependents_lose_removed_parents_with_one_note_per_parent() {
+    let id = |number| MonitorId::from_bytes([number; 16]);
+    let heartbeat = |number: u8| {
+        let draft = crate::heartbeat::HeartbeatDraft {
+            name: Some(format!("h{number:02}")),
+            every: Some(std::time::Duration::from_secs(60)),
+            depends_on: Some(vec![id(0).to_string(), id(99).to_string()]),
+            ..Default::default()
+        };
+        let spec = draft.check(&Default::default()).unwrap();
+        let token = crate::heartbeat::PingToken {
+            digest: [number; 32],
+            sealed: Vec::new(),
+            until: None,
+        };
+        Arc::new(Heartbeat::new(id(number), spec, token, NOW))
+    };
+    let heartbeats: Vec<_> = (1..=13).map(heartbeat).collect();
+    let referrers = Referrers {
+        routes: Vec::new(),
+        silences: &[],
+        status_pages: Vec::new(),
+        monitors: Vec::new(),
+        heartbeats: heartbeats.iter().collect(),
+        exists: &|_| true,
+    };
+    let renamed = referrers.follow(&rename("router", "gateway"), NOW);
+    assert!(renamed.heartbeats.is_empty());
+
+    let updates = referrers.follow(&remove("router h01"), NOW);
+    assert_eq!(updates.heartbeats.len(), 12);
+    for saved in &updates.heartbeats {
+        assert_eq!(saved.spec.depends_on, [id(99)]);
+        assert_eq!(saved.version, 2);
+    }
+    assert_eq!(
+        updates.notes,
+        [
+            "h02, h03, h04, h05, h06, h07, h08, h09, h10, h11 and 2 others no longer depend on router"
+        ]
+    );
 }

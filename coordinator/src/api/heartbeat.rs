@@ -11,7 +11,9 @@ use vigilmon_proto::v1;
 
 use super::filter::Filter;
 use super::warnings::unrouted;
-use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page, ping, uptime};
+use super::{
+    ApiError, Editor, Object, Result, Viewer, dependency, error, etag, names, page, ping, uptime,
+};
 use crate::token;
 
 pub(crate) async fn list(
@@ -196,12 +198,16 @@ async fn after_change(
 async fn with_state(ctx: &Viewer, heartbeat: &Heartbeat) -> v1::Heartbeat {
     // A heartbeat that was just deleted has no state, but is still returned.
     let views = ctx.heartbeat_views(Some(vec![heartbeat.id])).await;
-    to_wire(ctx, heartbeat, views.unwrap_or_default().get(&heartbeat.id))
+    v1::Heartbeat {
+        dependents: dependency::dependents(ctx, heartbeat.id),
+        ..to_wire(ctx, heartbeat, views.unwrap_or_default().get(&heartbeat.id))
+    }
 }
 
 fn to_wire(ctx: &Viewer, heartbeat: &Heartbeat, view: Option<&View>) -> v1::Heartbeat {
-    v1::Heartbeat {
-        uptime: uptime::recent(ctx, heartbeat.id),
-        ..heartbeat_to_wire(heartbeat, ctx.project(), view, &|id| ctx.channel_name(id))
-    }
+    let mut wire = heartbeat_to_wire(heartbeat, ctx.project(), view, &|id| ctx.channel_name(id));
+    wire.uptime = uptime::recent(ctx, heartbeat.id);
+    wire.spec.get_or_insert_default().depends_on =
+        ctx.directory().names_of(&heartbeat.spec.depends_on);
+    wire
 }

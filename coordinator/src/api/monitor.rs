@@ -22,8 +22,8 @@ use vigilmon_proto::v1::{self, check_monitor_request::Target};
 use super::filter::Filter;
 use super::warnings::{add_warning, unrouted};
 use super::{
-    ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, error, etag, names, page,
-    uptime,
+    ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, dependency, error, etag,
+    names, page, uptime,
 };
 use crate::engine::{CheckRow, CheckTarget};
 
@@ -94,7 +94,7 @@ pub(crate) fn validate_from(
     source: Option<&Monitor>,
 ) -> Result<()> {
     let draft = draft(ctx, name, spec, source)?;
-    validate(ctx, &draft, source.map(|source| &source.spec))?;
+    validate_complete(ctx, &draft, source.map(|source| &source.spec))?;
     Ok(())
 }
 
@@ -134,7 +134,7 @@ pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequ
         return Ok(());
     }
     let edited = edited_draft(ctx, &stored.spec, &given, &mask);
-    let valid = edited.and_then(|(draft, _)| validate(ctx, &draft, Some(&stored.spec)));
+    let valid = edited.and_then(|(draft, _)| validate_edit(ctx, &draft, &stored.spec));
     error::combine_problems(
         names::in_use(ctx, Object::Monitor, &given.name, &request.r#ref),
         valid,
@@ -185,6 +185,8 @@ pub(crate) fn check_from(
             draft.every = draft
                 .every
                 .or(Some(ctx.project_settings().default_interval()));
+            // Parents do not affect a check, and one of them may have the placeholder name.
+            draft.depends_on = None;
             CheckTarget::Inline(Box::new(draft))
         }
     };
@@ -199,14 +201,28 @@ pub(crate) async fn state(ctx: &Viewer, request: v1::GetStateRequest) -> Result<
     Ok(state_to_wire(monitor.id, &monitor.spec, &view))
 }
 
-/// Validates a draft, including the project's minimum interval.
-fn validate(
+/// Validates an edit, including the project's minimum interval.
+fn validate_edit(
     ctx: &Editor,
     draft: &MonitorDraft,
-    stored: Option<&MonitorSpec>,
+    stored: &MonitorSpec,
 ) -> Result<MonitorSpec, Problems> {
-    let project = ctx.project_settings();
-    project.check_monitor(draft, stored, |draft| ctx.check_draft(draft))
+    let check = |draft: &MonitorDraft| ctx.check_replacement(draft, Some(&stored.name));
+    ctx.project_settings()
+        .check_monitor(draft, Some(stored), check)
+}
+
+/// Like [`validate_edit`], for a draft that is new, a copy of `source` or an edit of it. A copy may
+/// depend on its source, so only a draft with the same name counts as an edit.
+fn validate_complete(
+    ctx: &Editor,
+    draft: &MonitorDraft,
+    source: Option<&MonitorSpec>,
+) -> Result<MonitorSpec, Problems> {
+    let replaces = source.map(|source| &source.name);
+    let replaces = replaces.filter(|name| draft.name.as_deref() == Some(name.as_str()));
+    let check = |draft: &MonitorDraft| ctx.check_replacement(draft, replaces);
+    ctx.project_settings().check_monitor(draft, source, check)
 }
 
 /// Converts a complete monitor. Not even an admin may send the secrets of `source` to another
@@ -225,7 +241,7 @@ fn draft(
     }
     // Otherwise the engine validates the draft, including the address policy.
     if !problems.is_empty() {
-        error::combine_problems(problems, validate(ctx, &draft, source))?;
+        error::combine_problems(problems, validate_complete(ctx, &draft, source))?;
     }
     Ok(draft)
 }
@@ -250,17 +266,18 @@ fn edited_draft(
     if !problems.is_empty() {
         return Err(error::merge_problems(
             problems,
-            validate(ctx, &draft, Some(stored)),
+            validate_edit(ctx, &draft, stored),
         ));
     }
     Ok((draft, moved))
 }
 
 fn to_wire(ctx: &Viewer, monitor: &Monitor, view: Option<&View>) -> v1::Monitor {
-    v1::Monitor {
-        uptime: uptime::recent(ctx, monitor.id),
-        ..monitor_to_wire(monitor, ctx.project(), view, &|id| ctx.channel_name(id))
-    }
+    let mut wire = monitor_to_wire(monitor, ctx.project(), view, &|id| ctx.channel_name(id));
+    wire.uptime = uptime::recent(ctx, monitor.id);
+    wire.spec.get_or_insert_default().depends_on =
+        ctx.directory().names_of(&monitor.spec.depends_on);
+    wire
 }
 
 /// Finds a monitor by ID or name.
@@ -294,7 +311,10 @@ async fn after_change(ctx: &Viewer, stored: Option<&Monitor>, monitor: &Monitor)
 async fn with_state(ctx: &Viewer, monitor: &Monitor) -> v1::Monitor {
     // A monitor that was just deleted has no state, but is still returned.
     let view = ctx.view(monitor.id).await.ok();
-    to_wire(ctx, monitor, view.as_ref())
+    v1::Monitor {
+        dependents: dependency::dependents(ctx, monitor.id),
+        ..to_wire(ctx, monitor, view.as_ref())
+    }
 }
 
 fn row_to_wire(row: &CheckRow) -> v1::CheckRow {

@@ -95,6 +95,7 @@ pub(crate) async fn explain(
         monitor: name,
         explanations: to_wire(&explanations),
         warnings: to_wire(&warnings),
+        ..Default::default()
     })
 }
 

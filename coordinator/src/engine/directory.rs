@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use vigilmon_common::decide::View;
+use vigilmon_common::dependency::Graph;
 use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::SkewTracker;
 use vigilmon_common::fleet::unjudged;
@@ -27,6 +28,7 @@ use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 
 mod catalog;
+mod dependencies;
 mod heartbeats;
 mod index;
 mod load;
@@ -97,6 +99,7 @@ pub struct Directory {
     names: BTreeMap<Name, MonitorId>,
     catalog: OnceLock<Arc<Catalog>>,
     heartbeats: heartbeats::Heartbeats,
+    dependencies: Arc<Graph>,
     channels: BTreeMap<ChannelId, Channel>,
     routes: BTreeMap<RouteId, Route>,
     /// Oldest first.
@@ -170,11 +173,13 @@ impl Directory {
         }
         self.names.insert(monitor.spec.name.clone(), monitor.id);
         self.entries.add(Key::Monitor(monitor.id));
+        self.set_parents(monitor.id, &monitor.spec.depends_on);
         self.monitors.insert(monitor.id, monitor);
     }
 
     pub(crate) fn remove_monitor(&mut self, id: MonitorId) {
         self.catalog.take();
+        self.remove_dependencies(id);
         if let Some(former) = self.monitors.remove(&id) {
             self.entries.remove(&Key::Monitor(id));
             self.names.remove(&former.spec.name);
@@ -238,7 +243,17 @@ impl Directory {
     /// The updates that keep all references valid after an edit.
     #[must_use]
     pub fn follow(&self, edit: &Edit, now: Time) -> Updates {
+        let dependents: BTreeSet<MonitorId> = match edit {
+            Edit::Remove(removed) => {
+                let ids = removed.keys();
+                ids.flat_map(|id| self.dependencies.children(*id)).collect()
+            }
+            Edit::Rename { .. } | Edit::RemoveChannel(_) => BTreeSet::new(),
+        };
+        let ids = || dependents.iter().copied();
         let referrers = Referrers {
+            monitors: ids().filter_map(|id| self.monitor_by_id(id)).collect(),
+            heartbeats: ids().filter_map(|id| self.heartbeat_by_id(id)).collect(),
             routes: self.routes.values().collect(),
             silences: &self.silences,
             status_pages: self.status_pages().values().map(|one| &one.page).collect(),
@@ -273,6 +288,12 @@ impl Directory {
         }
         for page in &updates.status_pages {
             self.put_status_page(page.clone());
+        }
+        for monitor in &updates.monitors {
+            self.put_monitor(Arc::clone(monitor));
+        }
+        for heartbeat in &updates.heartbeats {
+            self.put_heartbeat(Arc::clone(heartbeat));
         }
     }
 

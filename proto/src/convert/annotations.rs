@@ -10,12 +10,15 @@ use crate::v1;
 macro_rules! annotated {
     ($($message:ty),*) => {$(
         impl $message {
-            /// Replaces an unset `description` or `runbook_url` with an empty string, which clears
-            /// the stored value. For callers that specify the complete settings.
+            /// Replaces an unset `description`, `runbook_url` or `depends_on` with an empty string,
+            /// which clears the stored value. For callers that specify the complete settings.
             #[must_use]
             pub fn with_explicit_annotations(mut self) -> Self {
                 self.description.get_or_insert_default();
                 self.runbook_url.get_or_insert_default();
+                if self.depends_on.is_empty() {
+                    self.depends_on.push(String::new());
+                }
                 self
             }
 

@@ -13,7 +13,7 @@ use vigilmon_common::problem::Problems;
 use super::channel::names_of;
 use super::monitor::severity_from_wire;
 use super::spec::{labels, list, optional_span, text};
-use super::{annotations, duration, mask, timestamp};
+use super::{annotations, dependencies, duration, mask, timestamp};
 use crate::v1;
 use crate::v1::heartbeat_facts::Schedule as FactsSchedule;
 use crate::v1::heartbeat_spec::Schedule as WireSchedule;
@@ -52,6 +52,7 @@ pub fn draft_noting(
         severity: severity_from_wire("severity", wire.severity, problems),
         labels: labels(&wire.labels),
         notify: list(&wire.notify),
+        depends_on: list(&wire.depends_on),
         annotations: wire.annotations(),
     }
 }
@@ -113,6 +114,7 @@ pub fn edited_noting(
     let name = text(&after.name).unwrap_or(before.name);
     let mut draft = draft_noting(&name, &after.spec.unwrap_or_default(), problems);
     draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
+    draft.depends_on = dependencies::updated(draft.depends_on, &stored.depends_on, mask);
     let names_times = |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
     if let Schedule::Every(every) = stored.schedule
         && draft.cron.is_some()
@@ -124,7 +126,7 @@ pub fn edited_noting(
     draft
 }
 
-/// A heartbeat as it is answered: channels by name, without its ping URL.
+/// A heartbeat for a response: channels by name, parents by ID, without its ping URL.
 #[must_use]
 pub fn heartbeat_to_wire(
     heartbeat: &Heartbeat,
@@ -145,6 +147,7 @@ pub fn heartbeat_to_wire(
         ping_url: String::new(),
         slug: slug(heartbeat.spec.name.as_str()),
         former_slug: String::new(),
+        dependents: None,
         unheard: None,
         uptime: Vec::new(),
     }
@@ -166,6 +169,7 @@ fn spec_to_wire(
         severity: v1::Severity::from(spec.severity).into(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: names_of(&spec.notify, channel_name),
+        depends_on: dependencies::references(&spec.depends_on),
         description: spec.annotations.description().map(str::to_owned),
         runbook_url: spec.annotations.runbook_url().map(str::to_owned),
     }

@@ -47,6 +47,8 @@ pub fn incident_to_wire(
         subject: Some(subject_to_wire(&incident.subject)),
         named: incident.named.iter().map(ToString::to_string).collect(),
         reason: Some((&incident.reason).into()),
+        down_ancestors: Vec::new(),
+        affected_dependents: None,
         latest_reason: incident.latest.reason.as_ref().map(Into::into),
         start_time: Some(timestamp(incident.started_at)),
         decide_time: Some(timestamp(incident.decided_at)),

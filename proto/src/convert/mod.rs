@@ -15,6 +15,7 @@ use vigilmon_common::time::Time;
 
 mod annotations;
 pub mod channel;
+pub mod dependencies;
 pub mod heartbeat;
 pub mod incident;
 pub mod lists;

@@ -16,7 +16,7 @@ use super::spec::{
     keep_secrets_of_kind, kind_draft_from_wire, kind_to_wire, kind_to_wire_masked, labels, list,
     optional_span, text,
 };
-use super::{annotations, duration, mask, timestamp};
+use super::{annotations, dependencies, duration, mask, timestamp};
 use crate::v1;
 use crate::v1::monitor_spec::Kind as WireKind;
 
@@ -58,6 +58,7 @@ pub fn draft_over(
         severity: severity_from_wire("severity", wire.severity, problems),
         labels: labels(&wire.labels),
         notify: list(&wire.notify),
+        depends_on: list(&wire.depends_on),
         annotations: wire.annotations(),
     };
     if let Some(kind) = &mut draft.kind {
@@ -94,6 +95,7 @@ pub fn edited_noting(
     let (name, spec) = merged(open_to_wire(stored), given, mask, problems);
     let mut draft = draft_over(&name, &spec, Some(stored), problems);
     draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
+    draft.depends_on = dependencies::updated(draft.depends_on, &stored.depends_on, mask);
     draft
 }
 
@@ -160,7 +162,7 @@ fn leave_open(wire: &mut v1::MonitorSpec, spec: &MonitorSpec) {
     }
 }
 
-/// A monitor as it is answered: secrets masked, channels by name.
+/// A monitor for a response: secrets masked, channels by name, parents by ID.
 #[must_use]
 pub fn monitor_to_wire(
     monitor: &Monitor,
@@ -184,6 +186,7 @@ pub fn monitor_to_wire(
         told_within: view
             .and_then(|view| detection_time(&monitor.spec, view))
             .map(duration),
+        dependents: None,
         unheard: None,
         uptime: Vec::new(),
     }
@@ -204,6 +207,7 @@ fn spec_to_wire(
         severity: v1::Severity::from(spec.severity).into(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: names_of(&spec.notify, channel_name),
+        depends_on: dependencies::references(&spec.depends_on),
         description: spec.annotations.description().map(str::to_owned),
         runbook_url: spec.annotations.runbook_url().map(str::to_owned),
         kind: Some(kind_to_wire_masked(&spec.kind)),

@@ -7,6 +7,7 @@ use std::fmt;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
 use serde_json::Value;
+use vigilmon_common::dependency;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::scalar;
@@ -278,6 +279,10 @@ fn read_field(
 ) {
     match value {
         Value::Null => {}
+        // Unlike protobuf, JSON can tell an empty list from an absent one. See `convert::dependencies`.
+        Value::Array(elements) if elements.is_empty() && field.name == dependency::FIELD => {
+            put_bytes(field.number, b"", out);
+        }
         Value::Array(elements) if field.repeated => {
             for (index, element) in elements.iter().enumerate() {
                 read_value(field, element, Path::Index(&path, index), out, problems);

@@ -80,6 +80,9 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
             .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
         key("notify", Names(spec!(notify)), "Channels to notify in addition to those that routes select")
             .flag("--notify <CHANNEL>"),
+        key("depends_on", Names(spec!(depends_on)),
+            "Monitors and heartbeats that it depends on, up to 10; its notifications are held while one is down")
+            .flag("--depends-on <NAME>"),
         key("description", Text(spec!(description)),
             "Notes for responders, shown in the dashboard and in notifications; up to 1,000 characters")
             .flag("--description <TEXT>").allow_hyphen(),

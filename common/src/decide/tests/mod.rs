@@ -105,6 +105,7 @@ fn monitor(regions: usize) -> Monitor {
             severity: Severity::Critical,
             labels: std::collections::BTreeMap::new(),
             notify: Vec::new(),
+            depends_on: Vec::new(),
             annotations: Default::default(),
         },
         paused: false,

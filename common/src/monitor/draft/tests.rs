@@ -19,7 +19,7 @@ fn check(draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
         regions: Some(&regions),
         channels: Some(&channels),
         addresses: Some(&AddressPolicy::default()),
-        client_certificates: None,
+        ..Known::default()
     })
 }
 

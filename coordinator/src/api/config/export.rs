@@ -4,7 +4,7 @@
 //! and reported, because an empty matcher would match everything.
 
 use prost::Message;
-use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
 use vigilmon_common::notify::service::URL;
@@ -106,10 +106,16 @@ impl Export<'_> {
 
     fn monitors(&self, parts: &mut Parts) {
         let channel_name = |id| self.channel_name(id);
+        let names = self.on.watched_names();
+        let parent_names = |parents: &[MonitorId]| -> Vec<String> {
+            let found = parents.iter().filter_map(|id| names.get(id));
+            found.map(ToString::to_string).collect()
+        };
         for monitor in self.on.monitors.values() {
             let mut wire = monitor_to_wire(monitor, self.project, None, &channel_name);
             let complete = Some(kind_to_wire(&monitor.spec.kind));
             let spec = wire.spec.get_or_insert_default();
+            spec.depends_on = parent_names(&monitor.spec.depends_on);
             let redacted = self.key.is_none() && spec.kind != complete;
             if self.key.is_some() {
                 spec.kind = complete;
@@ -119,7 +125,8 @@ impl Export<'_> {
             part.monitors.push(wire);
         }
         for heartbeat in self.on.heartbeats.values() {
-            let wire = heartbeat_to_wire(heartbeat, self.project, None, &channel_name);
+            let mut wire = heartbeat_to_wire(heartbeat, self.project, None, &channel_name);
+            wire.spec.get_or_insert_default().depends_on = parent_names(&heartbeat.spec.depends_on);
             parts.with_room(&wire).heartbeats.push(wire);
         }
     }

@@ -11,7 +11,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Logo, StatusPage};
-use vigilmon_common::{duration, heartbeat, monitor};
+use vigilmon_common::{dependency, duration, heartbeat, monitor};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
@@ -41,14 +41,11 @@ impl ChangeList {
         let all = on.channels.values().chain(saved);
         Self {
             channels: all.map(|c| (c.id, c.name.clone())).collect(),
-            watched: match plan.status_pages.is_empty() {
-                true => HashMap::new(),
-                false => on
-                    .watched_names()
-                    .into_iter()
-                    .chain(plan.saved_names())
-                    .collect(),
-            },
+            watched: on
+                .watched_names()
+                .into_iter()
+                .chain(plan.saved_names())
+                .collect(),
             room: CHANGES_MAX,
         }
     }
@@ -86,7 +83,9 @@ impl ChangeList {
         }
         for save in &plan.monitors {
             let changes = self.changes(save, |words, monitor| {
-                monitor::fields(&monitor.spec, &|id| words.name(id))
+                let mut fields = monitor::fields(&monitor.spec, &|id| words.name(id));
+                fields.push(words.parents(&monitor.spec.depends_on));
+                fields
             });
             let name = &save.now.spec.name;
             steps.push(v1::ConfigStep {
@@ -98,7 +97,9 @@ impl ChangeList {
         steps.extend(gone.map(|name| removal(Object::Monitor, name)));
         for save in &plan.heartbeats {
             let changes = self.changes(save, |words, heartbeat| {
-                heartbeat::fields(&heartbeat.spec, &|id| words.name(id))
+                let mut fields = heartbeat::fields(&heartbeat.spec, &|id| words.name(id));
+                fields.push(words.parents(&heartbeat.spec.depends_on));
+                fields
             });
             let name = &save.now.spec.name;
             steps.push(step(Object::Heartbeat, name, save, changes));
@@ -146,6 +147,12 @@ impl ChangeList {
         self.channels
             .get(&id)
             .map_or_else(|| id.to_string(), ToString::to_string)
+    }
+
+    fn parents(&self, parents: &[MonitorId]) -> Field {
+        let names = parents.iter().filter_map(|id| self.watched.get(id));
+        let names: Vec<&str> = names.map(Name::as_str).collect();
+        Field::new(dependency::FIELD, names.join(","))
     }
 
     fn region(&self, region: &RegionRecord) -> Vec<Field> {

@@ -46,7 +46,7 @@ impl Editor {
         pub(in crate::api) fn check(target: CheckTarget) -> Result<(usize, mpsc::Receiver<CheckRow>), CommandError>;
         pub(in crate::api) fn admit_on_demand() -> Result<(), Throttled>;
         pub(in crate::api) fn is_member(address: &str) -> bool;
-        pub(in crate::api) fn check_draft(draft: &MonitorDraft) -> Result<MonitorSpec, Problems>;
+        pub(in crate::api) fn check_replacement(draft: &MonitorDraft, replaces: Option<&Name>) -> Result<MonitorSpec, Problems>;
         pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
         pub(in crate::api) fn plan(
             on: &Configuration, wanted: &Wanted, problems: Problems, new_token: &dyn Fn() -> PingToken

@@ -174,9 +174,9 @@ pub struct Wanted {
     pub channels: Vec<WantedChannel>,
     /// Routes.
     pub routes: Vec<RouteDraft>,
-    /// Monitors.
+    /// Monitors. One without `depends_on` keeps its stored parents.
     pub monitors: Vec<MonitorDraft>,
-    /// Heartbeats.
+    /// Heartbeats. One without `depends_on` keeps its stored parents.
     pub heartbeats: Vec<HeartbeatDraft>,
     /// Status pages.
     pub status_pages: Vec<StatusPageDraft>,

@@ -26,6 +26,7 @@ use super::{Configuration, Wanted, WantedChannel, WantedRegion};
 use crate::engine::trust::TargetPolicy;
 use crate::store::RegionRecord;
 
+mod dependencies;
 mod silences;
 mod status_pages;
 mod watched;
@@ -100,6 +101,14 @@ impl Plan {
         let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
         monitors.chain(heartbeats)
     }
+
+    /// The monitors and heartbeats that it removes, with their names.
+    fn removed_names(&self) -> BTreeMap<MonitorId, Name> {
+        let monitors = self.gone.iter().map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.gone_heartbeats.iter();
+        let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
+        monitors.chain(heartbeats).collect()
+    }
 }
 
 /// What a plan is made on.
@@ -139,6 +148,7 @@ pub(crate) fn plan(
     let regions = planner.regions(&wanted.regions);
     let channels = planner.channels(&wanted.channels);
     let watched = planner.watched(wanted, &regions, &channels);
+    planner.dependencies(wanted, &watched);
     planner.routes(&wanted.routes, &channels, &watched);
     planner.status_pages(&wanted.status_pages, &watched);
     planner.silences(wanted, &channels, &watched);
@@ -171,7 +181,7 @@ struct Names<'a> {
 
 impl RouteNames for Names<'_> {
     fn monitor(&self, reference: &str) -> Option<Name> {
-        self.watched.find(reference)
+        self.watched.resolve(reference)
     }
 
     fn channel(&self, reference: &str) -> Option<ChannelId> {
@@ -382,23 +392,12 @@ impl Planner<'_> {
     /// A stored matcher without the names that exist neither before nor after the plan. `export`
     /// omits those, and their absence is not a change.
     fn without_stale(&self, matcher: &[Name], watched: &Watched) -> Vec<Name> {
-        let exists =
-            |name: &Name| self.input.on.is_watched(name) || watched.find(name.as_str()).is_some();
+        let exists = |name: &Name| self.input.on.is_watched(name) || watched.id(name).is_some();
         existing(matcher, exists).unwrap_or_else(|| matcher.to_vec())
     }
 
     fn follow_removals(&mut self) {
-        let monitors = self
-            .out
-            .gone
-            .iter()
-            .map(|one| (one.id, one.spec.name.clone()));
-        let heartbeats = self
-            .out
-            .gone_heartbeats
-            .iter()
-            .map(|one| (one.id, one.spec.name.clone()));
-        let removed: BTreeMap<_, _> = monitors.chain(heartbeats).collect();
+        let removed = self.out.removed_names();
         if removed.is_empty() {
             return;
         }
@@ -407,6 +406,8 @@ impl Planner<'_> {
             routes: after.routes.values().collect(),
             silences: &after.silences,
             status_pages: after.status_pages.values().collect(),
+            monitors: after.monitors.values().collect(),
+            heartbeats: after.heartbeats.values().collect(),
             exists: &|name| after.is_watched(name),
         };
         self.out.references = referrers.follow(&Edit::Remove(removed), self.input.now);

@@ -189,7 +189,7 @@ impl Directory {
         self.heartbeats.key.as_ref()
     }
 
-    /// Validates a draft against the existing channels and slugs.
+    /// Validates a draft against the existing channels, dependencies and slugs.
     pub(crate) fn check_heartbeat(
         &self,
         draft: &HeartbeatDraft,
@@ -198,6 +198,7 @@ impl Directory {
         let channels = self.channel_names();
         let checked = draft.check(&Known {
             channels: Some(&channels),
+            dependencies: Some(self.dependency_scope(former.map(|former| former.id))),
             ..Known::default()
         });
         let Some(taken) = self.slug_problem(draft, former) else {
@@ -227,11 +228,13 @@ impl Directory {
             self.entries.add(Key::Secret(token.digest));
         }
         self.remove_ping_tokens(heartbeat.id, &heartbeat.tokens);
+        self.set_parents(heartbeat.id, &heartbeat.spec.depends_on);
         self.heartbeats.put(heartbeat);
     }
 
     pub(crate) fn remove_heartbeat(&mut self, id: MonitorId) {
         self.remove_ping_tokens(id, &[]);
+        self.remove_dependencies(id);
         self.heartbeats.remove(id);
     }
 

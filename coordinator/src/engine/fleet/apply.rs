@@ -72,6 +72,7 @@ impl ProjectFleet<'_> {
             let saved = ShardMessage::Saved(Arc::clone(&save.now));
             self.tell(save.now.id, saved).await;
         }
+        self.update_dependents(&plan.references).await;
         let saved = plan
             .monitors
             .iter()

@@ -121,6 +121,7 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         self.publish_references(&updates);
         self.directory.write().remove_heartbeat(former.id);
+        self.update_dependents(&updates).await;
         self.forget_pings(closed).await?;
         self.changed();
         Ok(())

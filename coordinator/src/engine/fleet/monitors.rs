@@ -28,7 +28,7 @@ impl ProjectFleet<'_> {
         paused: bool,
     ) -> Result<Arc<Monitor>, Failure> {
         let project = self.project.settings();
-        let spec = project.check_monitor(&draft, None, |draft| self.check(draft))?;
+        let spec = project.check_monitor(&draft, None, |draft| self.check(draft, None))?;
         self.refuse_taken(&spec.name, None)?;
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
@@ -53,8 +53,8 @@ impl ProjectFleet<'_> {
         let mut monitor = former.saved_again(now);
         if let Some(edit) = edit {
             let (project, draft) = (self.project.settings(), edit(&former.spec)?);
-            monitor.spec =
-                project.check_monitor(&draft, Some(&former.spec), |draft| self.check(draft))?;
+            let check = |draft: &MonitorDraft| self.check(draft, Some(former.id));
+            monitor.spec = project.check_monitor(&draft, Some(&former.spec), check)?;
             self.refuse_taken(&monitor.spec.name, Some(former.id))?;
         }
         monitor.paused = paused.unwrap_or(former.paused);
@@ -112,6 +112,7 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         self.publish_references(&updates);
         self.directory.write().remove_monitor(former.id);
+        self.update_dependents(&updates).await;
         self.count_monitors([(None, Some(&*former))], now).await?;
         self.announce(reassigned).await;
         Ok(())
@@ -156,7 +157,11 @@ impl ProjectFleet<'_> {
         Ok(monitor)
     }
 
-    fn check(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
+    fn check(
+        &self,
+        draft: &MonitorDraft,
+        replaces: Option<MonitorId>,
+    ) -> Result<MonitorSpec, Problems> {
         let directory = self.directory.read();
         let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
@@ -166,6 +171,7 @@ impl ProjectFleet<'_> {
             channels: Some(&channels),
             addresses: TargetPolicy::new(&self.project, &directory, local).of(draft),
             client_certificates: Some(client_certificate::check),
+            dependencies: Some(directory.dependency_scope(replaces)),
         })
     }
 

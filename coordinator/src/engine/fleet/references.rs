@@ -1,6 +1,10 @@
 //! Stores and publishes the reference updates that [`vigilmon_common::references`] decides.
 
+use std::sync::Arc;
+
 use tokio::sync::oneshot;
+use vigilmon_common::heartbeat::Heartbeat;
+use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::references::{Edit, Updates};
@@ -10,7 +14,7 @@ use super::ProjectFleet;
 use crate::engine::audit;
 use crate::engine::command::Actor;
 use crate::engine::heartbeats::HeartbeatMessage;
-use crate::engine::owner::views;
+use crate::engine::owner::{ShardMessage, views};
 use crate::store::Change;
 
 impl ProjectFleet<'_> {
@@ -85,6 +89,18 @@ impl ProjectFleet<'_> {
         self.directory.write().put_references(updates);
         self.publish_directory();
     }
+
+    /// Sends the monitors and heartbeats that lost a parent to their owners.
+    pub(super) async fn update_dependents(&self, updates: &Updates) {
+        for monitor in &updates.monitors {
+            let saved = ShardMessage::Saved(Arc::clone(monitor));
+            self.tell(monitor.id, saved).await;
+        }
+        for heartbeat in &updates.heartbeats {
+            let saved = HeartbeatMessage::Saved(Arc::clone(heartbeat));
+            self.tell_heartbeats(saved).await;
+        }
+    }
 }
 
 /// Each updated object with its audit entry.
@@ -122,6 +138,24 @@ pub(super) fn reference_changes(
             "status_page",
             page.id.to_string(),
             page.slug.as_str(),
+        );
+    }
+    for one in &updates.monitors {
+        let change = Change::PutMonitor(Box::new(Monitor::clone(one)));
+        add(
+            change,
+            "monitor",
+            one.id.to_string(),
+            one.spec.name.as_str(),
+        );
+    }
+    for one in &updates.heartbeats {
+        let change = Change::PutHeartbeat(Box::new(Heartbeat::clone(one)));
+        add(
+            change,
+            "heartbeat",
+            one.id.to_string(),
+            one.spec.name.as_str(),
         );
     }
     changes

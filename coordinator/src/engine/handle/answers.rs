@@ -153,10 +153,21 @@ impl Handle {
     /// # Errors
     /// Everything that is wrong with it.
     pub fn check_draft(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
+        self.check_replacement(draft, None)
+    }
+
+    /// Like [`Self::check_draft`], for a draft that may replace a stored monitor.
+    pub(crate) fn check_replacement(
+        &self,
+        draft: &MonitorDraft,
+        replaces: Option<&Name>,
+    ) -> Result<MonitorSpec, Problems> {
         let directory = self.directory.read();
         let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
+        let replaced = replaces.and_then(|name| directory.monitor_named(name));
         draft.check(&Known {
+            dependencies: Some(directory.dependency_scope(replaced.map(|it| it.id))),
             regions: Some(&regions),
             channels: Some(&channels),
             addresses: TargetPolicy::new(&self.project, &directory, None).of(draft),

@@ -26,7 +26,7 @@ mod layout;
 mod untouched;
 
 pub(super) use given::{Given, Sent};
-pub(super) use layout::{ANNOTATIONS, Group, Layout, Look, Values, look};
+pub(super) use layout::{ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, Values, look};
 
 /// The group of the keys that a layout does not name.
 const MORE: &str = "Advanced";

@@ -13,6 +13,7 @@ use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::time::Time;
 
+use super::monitor::parents;
 use super::pings::{signal, signal_code};
 use super::{
     Invalid, Stored, digest, frame, id, millis, pb, project, raw, required, time, unframe,
@@ -43,6 +44,11 @@ impl Stored for Heartbeat {
             severity: spec.severity.to_string(),
             labels: spec.labels.clone().into_iter().collect(),
             notify: spec.notify.iter().map(|c| raw(c.as_bytes())).collect(),
+            depends_on: spec
+                .depends_on
+                .iter()
+                .map(|it| raw(it.as_bytes()))
+                .collect(),
             paused: self.paused,
             created_ms: self.created_at.as_millis(),
             updated_ms: self.updated_at.as_millis(),
@@ -86,6 +92,7 @@ fn spec(m: pb::Heartbeat) -> Result<HeartbeatSpec, Invalid> {
         labels: Some(m.labels.into_iter().collect()),
         notify: Some(notify.collect::<Result<_, Invalid>>()?),
         name: Some(m.name.clone()),
+        depends_on: Some(parents(&m.depends_on)?),
         annotations: AnnotationsDraft {
             description: m.description,
             runbook_url: m.runbook_url,

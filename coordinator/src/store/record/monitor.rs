@@ -89,6 +89,11 @@ fn spec_message(spec: &MonitorSpec) -> pb::Spec {
         severity: spec.severity.to_string(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: spec.notify.iter().map(|c| raw(c.as_bytes())).collect(),
+        depends_on: spec
+            .depends_on
+            .iter()
+            .map(|it| raw(it.as_bytes()))
+            .collect(),
         kind: Some(kind_to_wire(&spec.kind).into()),
         description: spec.annotations.description().map(str::to_owned),
         runbook_url: spec.annotations.runbook_url().map(str::to_owned),
@@ -120,6 +125,7 @@ fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
                 .map(channel)
                 .collect::<Result<_, Invalid>>()?,
         ),
+        depends_on: Some(parents(&m.depends_on)?),
         annotations: AnnotationsDraft {
             description: m.description,
             runbook_url: m.runbook_url,
@@ -129,6 +135,12 @@ fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
         .or(())
         .and_then(|()| draft.check(&Known::default()));
     problems.map_err(|problems| Invalid(problems.to_string().replace('\n', "; ")))
+}
+
+/// Stored parents as the references that a draft accepts.
+pub(super) fn parents(stored: &[bytes::Bytes]) -> Result<Vec<String>, Invalid> {
+    let reference = |raw: &bytes::Bytes| Ok(id(raw, MonitorId::from_bytes)?.to_string());
+    stored.iter().map(reference).collect()
 }
 
 /// What decides on a monitor, as a message: of the open incident only the id.

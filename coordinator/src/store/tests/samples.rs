@@ -104,6 +104,7 @@ pub(super) fn monitor(n: u64) -> Monitor {
         annotations: annotations(),
         labels: Some(BTreeMap::from([("team".to_owned(), format!("t{n}"))])),
         notify: Some(vec![channel_id(n).to_string()]),
+        depends_on: Some(vec![monitor_id(n + 1).to_string()]),
         ..MonitorDraft::default()
     };
     Monitor {
@@ -271,6 +272,7 @@ pub(super) fn heartbeat(n: u64) -> Heartbeat {
         severity: Some("warning".to_owned()),
         labels: Some(BTreeMap::from([("team".to_owned(), format!("t{n}"))])),
         notify: Some(vec![channel_id(n).to_string()]),
+        depends_on: Some(vec![monitor_id(n + 1).to_string()]),
         annotations: annotations(),
     };
     let token = |digest, until| PingToken {

@@ -83,10 +83,10 @@ fn what_is_wrong_with_a_schedule_is_said_with_its_places() {
             "a.yaml:8:25: heartbeat bare: every: `3600` has no unit; use 3600s, 3600m, 3600h or 3600d",
             "a.yaml:8:42: heartbeat bare: post_only: expected true or false, found `maybe`",
             "a.yaml:9:30: heartbeat token: tz: requires `cron`; remove it or specify `cron`",
-            "a.yaml:9:39: heartbeat token: token: unknown heartbeat key `token`; valid keys are name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify, description, runbook_url",
+            "a.yaml:9:39: heartbeat token: token: unknown heartbeat key `token`; valid keys are name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify, depends_on, description, runbook_url",
             "a.yaml:9:56: heartbeat token: grace: `5` has no unit; use 5s, 5m, 5h or 5d",
             "a.yaml:10:5: heartbeat bad: a heartbeat needs a schedule: every, cron",
-            "a.yaml:10:17: heartbeat bad: token: unknown heartbeat key `token`; valid keys are name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify, description, runbook_url",
+            "a.yaml:10:17: heartbeat bad: token: unknown heartbeat key `token`; valid keys are name, every, cron, tz, grace, max_run, alarm_before_first_ping, post_only, severity, labels, notify, depends_on, description, runbook_url",
             "a.yaml:11:36: heartbeat empty: tz: is empty; specify a value or remove the key",
         ]
     );

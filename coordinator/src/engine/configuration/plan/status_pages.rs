@@ -1,23 +1,17 @@
 //! The part of a plan on status pages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use vigilmon_common::id::{MonitorId, StatusPageId};
-use vigilmon_common::name::Name;
+use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_taken};
 
 use super::{Planner, Save, Watched};
 
 impl Planner<'_> {
     pub(super) fn status_pages(&mut self, wanted: &[StatusPageDraft], watched: &Watched) {
-        let all = self.input.on.watched_names().into_iter();
-        let all = all.chain(self.out.saved_names());
-        let ids: BTreeMap<Name, MonitorId> = all.map(|(id, name)| (name, id)).collect();
         let find = |reference: &str| {
-            let name = watched.find(reference)?;
-            // One that is wrong has none: the plan is refused for that.
-            let id = ids.get(&name).copied();
-            Some((id.unwrap_or(MonitorId::from_bytes([0; 16])), name))
+            let name = watched.resolve(reference)?;
+            Some((watched.id(&name)?, name))
         };
         let known = Known {
             watched: &find,

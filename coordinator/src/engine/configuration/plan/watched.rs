@@ -4,9 +4,11 @@
 //! A name never turns from a monitor into a heartbeat or back: its history and its incidents are
 //! those of the one, and whoever means the other removes the one first.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use vigilmon_common::dependency::{Candidates, Scope};
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, slug, slug_taken};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
@@ -18,19 +20,53 @@ use crate::engine::command::Object;
 use crate::engine::configuration::{Configuration, Wanted};
 use crate::tls::client_certificate;
 
-/// The monitors and heartbeats that there will be, for what names them.
+/// Most unknown parents for which a plan suggests a name. Each suggestion compares all names.
+const SUGGESTIONS_MAX: usize = 20;
+
+/// The monitors and heartbeats that exist after the plan. New ones get their IDs before any draft is
+/// validated, so that a dependent can precede its parent.
+#[derive(Debug)]
 pub(super) struct Watched {
-    names: BTreeSet<Name>,
-    ids: HashMap<MonitorId, Name>,
+    ids: BTreeMap<Name, MonitorId>,
+    names: HashMap<MonitorId, Name>,
+    suggested: Cell<usize>,
 }
 
 impl Watched {
-    /// The name that a name or id means.
-    pub(super) fn find(&self, reference: &str) -> Option<Name> {
-        let by_id = reference.parse().ok().and_then(|id| self.ids.get(&id));
-        match by_id {
-            Some(name) => self.names.get(name).cloned(),
-            None => self.names.get(&Name::parse(reference).ok()?).cloned(),
+    /// The name for a name or ID.
+    pub(super) fn resolve(&self, reference: &str) -> Option<Name> {
+        self.name(self.find(reference)?)
+    }
+
+    pub(super) fn id(&self, name: &Name) -> Option<MonitorId> {
+        self.ids.get(name).copied()
+    }
+
+    /// The scope has no graph, because [`Planner::dependencies`] validates the final one.
+    pub(super) fn dependency_scope(&self) -> Scope<'_> {
+        Scope {
+            candidates: self,
+            graph: None,
+            replaces: None,
+        }
+    }
+}
+
+impl Candidates for Watched {
+    fn find(&self, reference: &str) -> Option<MonitorId> {
+        let id = reference.parse().ok();
+        id.filter(|id| self.names.contains_key(id))
+            .or_else(|| self.id(&Name::parse(reference).ok()?))
+    }
+
+    fn name(&self, id: MonitorId) -> Option<Name> {
+        self.names.get(&id).cloned()
+    }
+
+    fn suggestions(&self) -> Vec<&Name> {
+        match self.suggested.replace(self.suggested.get() + 1) {
+            0..SUGGESTIONS_MAX => self.ids.keys().collect(),
+            _ => Vec::new(),
         }
     }
 }
@@ -46,32 +82,54 @@ impl Planner<'_> {
         regions: &[Region],
         channels: &Channels,
     ) -> Watched {
+        let watched = self.final_names(wanted);
         let known = Known {
+            dependencies: Some(watched.dependency_scope()),
             regions: Some(regions),
             channels: Some(&channels.names),
             addresses: None,
             client_certificates: Some(client_certificate::check),
         };
         let mut seen = Seen::new();
-        self.monitors(&wanted.monitors, &known, &mut seen);
-        self.heartbeats(&wanted.heartbeats, &known, &mut seen);
-        let ids = self.input.on.watched_names();
-        let mut names: BTreeSet<Name> = ids.values().cloned().collect();
-        if let Some(labels) = &wanted.prune {
-            self.prune(labels, &seen);
-            for gone in &self.out.gone {
-                names.remove(&gone.spec.name);
-            }
-            for gone in &self.out.gone_heartbeats {
-                names.remove(&gone.spec.name);
-            }
-        }
+        self.monitors(&wanted.monitors, &known, &watched, &mut seen);
+        self.heartbeats(&wanted.heartbeats, &known, &watched, &mut seen);
         self.slugs(&wanted.heartbeats);
-        names.extend(seen.into_keys());
-        Watched { names, ids }
+        watched
     }
 
-    fn monitors(&mut self, drafts: &[MonitorDraft], known: &Known<'_>, seen: &mut Seen) {
+    /// Plans the removals, and assigns IDs to the new names.
+    fn final_names(&mut self, wanted: &Wanted) -> Watched {
+        let monitors = wanted.monitors.iter().map(|draft| &draft.name);
+        let listed: BTreeSet<Name> = monitors
+            .chain(wanted.heartbeats.iter().map(|draft| &draft.name))
+            .filter_map(|name| Name::parse(name.as_deref()?).ok())
+            .collect();
+        if let Some(labels) = &wanted.prune {
+            self.prune(labels, &listed);
+        }
+        let stored = self.input.on.watched_names().into_iter();
+        let mut ids: BTreeMap<Name, MonitorId> = stored.map(|(id, name)| (name, id)).collect();
+        for name in self.out.removed_names().values() {
+            ids.remove(name);
+        }
+        for name in listed {
+            ids.entry(name)
+                .or_insert_with(|| self.new_id(MonitorId::new));
+        }
+        Watched {
+            names: ids.iter().map(|(name, id)| (*id, name.clone())).collect(),
+            ids,
+            suggested: Cell::new(0),
+        }
+    }
+
+    fn monitors(
+        &mut self,
+        drafts: &[MonitorDraft],
+        known: &Known<'_>,
+        watched: &Watched,
+        seen: &mut Seen,
+    ) {
         let existing = &self.input.on.monitors;
         for (index, draft) in drafts.iter().enumerate() {
             let at = format!("monitors[{index}]");
@@ -87,19 +145,36 @@ impl Planner<'_> {
             let stored = name.and_then(|name| existing.get(&name)).map(|it| &it.spec);
             let project = self.input.project;
             match project.check_monitor(draft, stored, |draft| draft.check(&known)) {
-                Ok(spec) => self.save_monitor(existing.get(&spec.name), spec),
+                Ok(mut spec) => {
+                    if let (Some(stored), None) = (stored, &draft.depends_on) {
+                        spec.depends_on.clone_from(&stored.depends_on);
+                    }
+                    self.save_monitor(existing.get(&spec.name), spec, watched);
+                }
                 Err(below) => self.note_below(&at, below),
             }
         }
     }
 
-    fn heartbeats(&mut self, drafts: &[HeartbeatDraft], known: &Known<'_>, seen: &mut Seen) {
+    fn heartbeats(
+        &mut self,
+        drafts: &[HeartbeatDraft],
+        known: &Known<'_>,
+        watched: &Watched,
+        seen: &mut Seen,
+    ) {
         let existing = &self.input.on.heartbeats;
         for (index, draft) in drafts.iter().enumerate() {
             let at = format!("heartbeats[{index}]");
             self.take_name(Object::Heartbeat, &at, draft.name.as_deref(), seen);
             match draft.check(known) {
-                Ok(spec) => self.save_heartbeat(existing.get(&spec.name), spec),
+                Ok(mut spec) => {
+                    let stored = existing.get(&spec.name);
+                    if let (Some(stored), None) = (stored, &draft.depends_on) {
+                        spec.depends_on.clone_from(&stored.spec.depends_on);
+                    }
+                    self.save_heartbeat(stored, spec, watched);
+                }
                 Err(below) => self.note_below(&at, below),
             }
         }
@@ -155,7 +230,12 @@ impl Planner<'_> {
         }
     }
 
-    fn save_monitor(&mut self, former: Option<&Arc<Monitor>>, spec: MonitorSpec) {
+    fn save_monitor(
+        &mut self,
+        former: Option<&Arc<Monitor>>,
+        spec: MonitorSpec,
+        watched: &Watched,
+    ) {
         if former.is_some_and(|former| former.spec == spec) {
             self.out.unchanged += 1;
             return;
@@ -168,7 +248,7 @@ impl Planner<'_> {
             },
             None => Monitor {
                 project: self.input.on.project,
-                ..Monitor::new(self.new_id(MonitorId::new), spec, now)
+                ..Monitor::new(watched.ids[&spec.name], spec, now)
             },
         };
         self.out.monitors.push(Save {
@@ -178,7 +258,12 @@ impl Planner<'_> {
     }
 
     /// One that exists keeps its tokens: its job knows no other.
-    fn save_heartbeat(&mut self, former: Option<&Arc<Heartbeat>>, spec: HeartbeatSpec) {
+    fn save_heartbeat(
+        &mut self,
+        former: Option<&Arc<Heartbeat>>,
+        spec: HeartbeatSpec,
+        watched: &Watched,
+    ) {
         if former.is_some_and(|former| former.spec == spec) {
             self.out.unchanged += 1;
             return;
@@ -193,7 +278,7 @@ impl Planner<'_> {
                 let token = (self.input.new_token)();
                 Heartbeat {
                     project: self.input.on.project,
-                    ..Heartbeat::new(self.new_id(MonitorId::new), spec, token, now)
+                    ..Heartbeat::new(watched.ids[&spec.name], spec, token, now)
                 }
             }
         };
@@ -204,7 +289,7 @@ impl Planner<'_> {
     }
 
     /// What has all of these labels goes, unless it was named.
-    fn prune(&mut self, labels: &BTreeMap<String, String>, seen: &Seen) {
+    fn prune(&mut self, labels: &BTreeMap<String, String>, listed: &BTreeSet<Name>) {
         if labels.is_empty() {
             let remedy = "specify at least one label";
             self.problems
@@ -214,7 +299,7 @@ impl Planner<'_> {
         let goes = |name: &Name, of: &BTreeMap<String, String>| {
             let has =
                 |(key, value): (&String, &String)| of.get(key).is_some_and(|v| is_same(v, value));
-            !seen.contains_key(name) && labels.iter().all(has)
+            !listed.contains(name) && labels.iter().all(has)
         };
         let on = self.input.on;
         let monitors = on.monitors.values();

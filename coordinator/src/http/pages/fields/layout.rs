@@ -68,6 +68,15 @@ pub(crate) const ANNOTATIONS: Group = Group {
     ],
 };
 
+/// The parents of a monitor or heartbeat.
+pub(crate) const DEPENDENCIES: Group = Group {
+    title: "Dependencies",
+    looks: &[look("depends_on", "Depends on")
+        .watched()
+        .like("router")
+        .hint("One monitor or heartbeat per line, up to 10. Notifications are held while one of them is down.")],
+};
+
 pub(crate) const fn look(path: &'static str, label: &'static str) -> Look {
     Look {
         path,

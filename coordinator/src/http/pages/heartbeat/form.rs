@@ -11,7 +11,9 @@ use vigilmon_proto::v1;
 use super::given::{read, select_schedule};
 use crate::api::heartbeat::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Viewer};
-use crate::http::pages::fields::{ANNOTATIONS, Form, Given, Group, Layout, Look, Sent, look};
+use crate::http::pages::fields::{
+    ANNOTATIONS, DEPENDENCIES, Form, Given, Group, Layout, Look, Sent, look,
+};
 use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
 use crate::http::pages::heartbeats::path;
 use crate::http::pages::monitor::form::{HEARTBEAT_PATH, kinds};
@@ -62,6 +64,7 @@ macro_rules! layout {
                     title: "",
                     looks: &main_fields($name_hint, $schedule_hint),
                 },
+                DEPENDENCIES,
                 ANNOTATIONS,
                 ADVANCED,
             ],
@@ -156,10 +159,14 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::HeartbeatSpec>>
     let heartbeat = ctx.heartbeat(reference)?;
     // Channels by ID.
     let wire = heartbeat_to_wire(&heartbeat, "", None, &|_| None);
+    let message = v1::HeartbeatSpec {
+        depends_on: ctx.resources().names_of(&heartbeat.spec.depends_on),
+        ..wire.spec.unwrap_or_default()
+    };
     Ok(Stored {
         id: wire.id,
         name: wire.name,
-        message: wire.spec.unwrap_or_default(),
+        message,
         version: heartbeat.version,
         page: path(heartbeat.id),
         form: format!("{}/edit", path(heartbeat.id)),

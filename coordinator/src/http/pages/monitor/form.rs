@@ -22,7 +22,7 @@ use vigilmon_proto::v1;
 
 use super::layout::{self, KEYWORD};
 use super::path;
-use crate::api::{self, Editor};
+use crate::api::{self, Editor, Viewer};
 use crate::http::pages::check::{self, ROWS};
 use crate::http::pages::fields::{Form, Given, Sent, title};
 use crate::http::pages::form_page::{About, Asking, FILL, FormPage, Link, Stored, version};
@@ -135,7 +135,7 @@ pub(crate) async fn duplicate(
     let monitor = ctx.monitor(&reference)?;
     let like = Source::Like(Arc::clone(&monitor));
     let asking = asking(&pages, &ctx, wanted, Sort::of(&monitor), Some(&like));
-    let mut given = asking.filled(&stored(&monitor));
+    let mut given = asking.filled(&stored(&ctx, &monitor));
     let name = format!("{} copy", monitor.spec.name);
     let fits = name.chars().count() <= NAME_MAX;
     given.set("name", if fits { name } else { String::new() });
@@ -209,12 +209,12 @@ fn asking<'a>(
         here: "monitor",
         list: Link::to("/", "Overview"),
         can_try: true,
-        load: |ctx, id| Ok(stored(&*ctx.monitor(id)?)),
+        load: |ctx, id| Ok(stored(ctx, &*ctx.monitor(id)?)),
         form: sort.form(),
         about: match source {
-            Some(Source::Edited(monitor)) => About::Edited(stored(monitor)),
+            Some(Source::Edited(monitor)) => About::Edited(stored(ctx, monitor)),
             Some(Source::Like(like)) => {
-                let spec = spec_to_edit(&like.spec);
+                let spec = stored(ctx, like).message;
                 new(Vec::new(), Some((like.id.to_string(), spec)))
             }
             None => new(kinds(&sort.path()), None),
@@ -222,11 +222,14 @@ fn asking<'a>(
     }
 }
 
-fn stored(monitor: &Monitor) -> Stored<v1::MonitorSpec> {
+fn stored(ctx: &Viewer, monitor: &Monitor) -> Stored<v1::MonitorSpec> {
     Stored {
         id: monitor.id.to_string(),
         name: monitor.spec.name.to_string(),
-        message: spec_to_edit(&monitor.spec),
+        message: v1::MonitorSpec {
+            depends_on: ctx.resources().names_of(&monitor.spec.depends_on),
+            ..spec_to_edit(&monitor.spec)
+        },
         version: monitor.version,
         page: path(monitor.id),
         form: format!("{}/edit", path(monitor.id)),

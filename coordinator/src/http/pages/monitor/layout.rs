@@ -1,7 +1,7 @@
 //! How the form of a monitor looks: the usual first, then what is sent, what the answer must be, and when that is an
 //! incident.
 
-use crate::http::pages::fields::{ANNOTATIONS, Group, Layout, look};
+use crate::http::pages::fields::{ANNOTATIONS, DEPENDENCIES, Group, Layout, look};
 
 const REQUEST: Group = Group {
     title: "Request",
@@ -196,6 +196,7 @@ static TCP: Layout = Layout {
         },
         connection!("tcp", look("tcp.over_tls", "Use TLS").hint("")),
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],
@@ -206,6 +207,7 @@ static TLS: Layout = Layout {
         address!("tls", "mail.example.com:465"),
         connection!("tls"),
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],
@@ -226,6 +228,7 @@ static PING: Layout = Layout {
                 .hint("")
         ),
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],
@@ -254,6 +257,7 @@ static DNS: Layout = Layout {
             look("dns.transport", "Transport").hint("")
         ),
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],
@@ -271,6 +275,7 @@ static GRPC: Layout = Layout {
         ),
         connection!("grpc"),
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],
@@ -295,6 +300,7 @@ static HTTP: Layout = Layout {
         REQUEST,
         ANSWER,
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],
@@ -326,6 +332,7 @@ pub(super) static KEYWORD: Layout = Layout {
         REQUEST,
         ANSWER,
         INCIDENTS,
+        DEPENDENCIES,
         ANNOTATIONS,
         MORE,
     ],

@@ -1,0 +1,126 @@
+//! Dependencies between the monitors and heartbeats of one project.
+//!
+//! This module holds the graph and validates changes to it. It does not decide which notifications
+//! are held.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::id::MonitorId;
+
+mod draft;
+mod rules;
+
+pub use draft::{Candidates, Scope, check_parents};
+pub use rules::Violation;
+
+/// The key in drafts and problems.
+pub const FIELD: &str = "depends_on";
+/// Most direct parents of a monitor or heartbeat.
+pub const PARENTS_MAX: usize = 10;
+/// Most monitors and heartbeats in one chain of dependencies, including both ends.
+pub const LEVELS_MAX: usize = 8;
+
+/// Which monitors and heartbeats depend on which. It stores only those that have an edge.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Graph {
+    parents: BTreeMap<MonitorId, Vec<MonitorId>>,
+    children: BTreeMap<MonitorId, BTreeSet<MonitorId>>,
+}
+
+impl Graph {
+    /// Replaces the parents of `id`, without validating them.
+    pub fn set(&mut self, id: MonitorId, parents: &[MonitorId]) {
+        for former in self.parents.remove(&id).unwrap_or_default() {
+            if let Some(children) = self.children.get_mut(&former) {
+                children.remove(&id);
+                if children.is_empty() {
+                    self.children.remove(&former);
+                }
+            }
+        }
+        for parent in parents {
+            self.children.entry(*parent).or_default().insert(id);
+        }
+        if !parents.is_empty() {
+            self.parents.insert(id, parents.to_vec());
+        }
+    }
+
+    /// Removes all edges from and to `id`.
+    pub fn remove(&mut self, id: MonitorId) {
+        self.set(id, &[]);
+        for child in self.children.remove(&id).unwrap_or_default() {
+            let mut parents = self.parents(child).to_vec();
+            parents.retain(|parent| *parent != id);
+            self.set(child, &parents);
+        }
+    }
+
+    /// Whether nothing depends on anything.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.parents.is_empty()
+    }
+
+    /// What `id` depends on directly, in the configured order.
+    #[must_use]
+    pub fn parents(&self, id: MonitorId) -> &[MonitorId] {
+        self.parents.get(&id).map_or(&[], Vec::as_slice)
+    }
+
+    /// What depends directly on `id`, ordered by ID.
+    pub fn children(&self, id: MonitorId) -> impl Iterator<Item = MonitorId> {
+        self.children.get(&id).into_iter().flatten().copied()
+    }
+
+    /// What `id` depends on directly or indirectly, nearest first.
+    #[must_use]
+    pub fn ancestors(&self, id: MonitorId) -> Vec<MonitorId> {
+        reachable(id, |node| self.parents(node).iter().copied())
+    }
+
+    /// What depends directly or indirectly on `id`, nearest first.
+    #[must_use]
+    pub fn dependents(&self, id: MonitorId) -> Vec<MonitorId> {
+        reachable(id, |node| self.children(node))
+    }
+
+    /// The nearest ancestor that is down while none of its own ancestors is.
+    pub fn root_cause(
+        &self,
+        id: MonitorId,
+        is_down: impl Fn(MonitorId) -> bool,
+    ) -> Option<MonitorId> {
+        let mut down = self.ancestors(id).into_iter().filter(|it| is_down(*it));
+        down.find(|it| !self.ancestors(*it).into_iter().any(&is_down))
+    }
+}
+
+impl<'a> FromIterator<(MonitorId, &'a [MonitorId])> for Graph {
+    fn from_iter<I: IntoIterator<Item = (MonitorId, &'a [MonitorId])>>(nodes: I) -> Self {
+        let mut graph = Self::default();
+        for (id, parents) in nodes {
+            graph.set(id, parents);
+        }
+        graph
+    }
+}
+
+/// Breadth-first search. The result excludes `start`.
+fn reachable<I: Iterator<Item = MonitorId>>(
+    start: MonitorId,
+    neighbors: impl Fn(MonitorId) -> I,
+) -> Vec<MonitorId> {
+    let mut seen = BTreeSet::new();
+    let mut found = Vec::new();
+    let (mut current, mut visited) = (Some(start), 0);
+    while let Some(node) = current {
+        found.extend(neighbors(node).filter(|next| *next != start && seen.insert(*next)));
+        current = found.get(visited).copied();
+        visited += 1;
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests;
