@@ -16,6 +16,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use vigilmon_common::exposition::Format;
+use vigilmon_common::status_page::subscriber::DropReason;
 use vigilmon_runtime::clock::Stopwatch;
 
 use crate::store::DeliveryResult;
@@ -79,12 +80,19 @@ pub struct AgentLabels {
     pub state: &'static str,
 }
 
+/// Labels of `vigilmon_subscriptions_dropped_total`.
+#[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
+struct DropLabel {
+    reason: &'static str,
+}
+
 /// All metrics of a coordinator.
 pub struct Metrics {
     registry: Registry,
     exported: Mutex<Exported>,
     batches: Mutex<Vec<Weak<Stopwatch>>>,
     batch_age: Gauge<f64, AtomicU64>,
+    subscriptions_dropped: Family<DropLabel, Counter>,
     /// Results stored, by region and outcome.
     pub results: Family<ResultLabels, Counter>,
     /// How long a group takes from its first result to its acknowledgement.
@@ -146,6 +154,7 @@ impl Metrics {
             exported: Mutex::default(),
             batches: Mutex::default(),
             batch_age: Gauge::default(),
+            subscriptions_dropped: Family::default(),
         };
         registry.register(
             "results",
@@ -171,6 +180,11 @@ impl Metrics {
             "outbox_pending",
             "Notifications pending in the outbox, by channel",
             made.outbox_pending.clone(),
+        );
+        registry.register(
+            "subscriptions_dropped",
+            "Requests to subscribe to a status page that had no effect, by reason",
+            made.subscriptions_dropped.clone(),
         );
         registry.register("monitors", "Monitors by status", made.monitors.clone());
         made.heartbeats.register(&mut registry);
@@ -215,6 +229,12 @@ impl Metrics {
         let mut exported = self.exported();
         self.notifications.get_or_create(&labels).inc();
         exported.channels.insert(labels.channel);
+    }
+
+    pub(crate) fn count_dropped_subscription(&self, reason: DropReason) {
+        let reason = reason.as_str();
+        let labels = DropLabel { reason };
+        self.subscriptions_dropped.get_or_create(&labels).inc();
     }
 
     /// Replaces the numbers of pending notifications. Channels that are not listed have none.

@@ -19,6 +19,7 @@ mod image;
 mod links;
 mod look;
 mod post;
+pub mod subscriber;
 
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};

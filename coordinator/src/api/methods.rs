@@ -39,6 +39,8 @@ methods! {
     "StatusPageService/DeleteStatusPage" Editor status_page::delete;
     "StatusPageService/CreatePost" Editor status_page::create_post, status_page::validate_post;
     "StatusPageService/DeletePost" Editor status_page::delete_post;
+    "StatusPageService/ListSubscribers" Editor subscriber::list;
+    "StatusPageService/DeleteSubscriber" Editor subscriber::delete;
 
     "IncidentService/ListIncidents" Viewer incident::list;
     "IncidentService/GetIncident" Viewer incident::get;

@@ -50,6 +50,7 @@ pub(crate) mod route;
 mod sign_in;
 pub(crate) mod silence;
 pub(crate) mod status_page;
+pub(crate) mod subscriber;
 mod surroundings;
 pub(crate) mod token;
 mod trust;

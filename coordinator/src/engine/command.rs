@@ -95,6 +95,8 @@ pub enum Object {
     StatusPage,
     /// A post on a status page.
     Post,
+    /// An email subscriber of a status page.
+    Subscriber,
     /// A region.
     Region,
     /// An agent.
@@ -127,6 +129,7 @@ impl Object {
             Self::Silence => "silence",
             Self::StatusPage => "status page",
             Self::Post => "post",
+            Self::Subscriber => "subscriber",
             Self::Region => "region",
             Self::Agent => "agent",
             Self::AgentToken => "agent token",

@@ -10,7 +10,7 @@ use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::SkewTracker;
 use vigilmon_common::fleet::unjudged;
 use vigilmon_common::id::{
-    AgentId, ChannelId, MonitorId, ProjectId, RouteId, SessionId, SilenceId, TokenId,
+    AgentId, ChannelId, MonitorId, ProjectId, RouteId, SessionId, SilenceId, StatusPageId, TokenId,
 };
 use vigilmon_common::incident::{AgentEvidence, Incident, Standing};
 use vigilmon_common::monitor::{self, Kind, Monitor};
@@ -25,6 +25,7 @@ use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
 use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::subscriber::Subscribers;
 use vigilmon_common::time::Time;
 
 mod catalog;
@@ -34,6 +35,7 @@ mod index;
 mod load;
 mod quota;
 mod status_pages;
+mod subscribers;
 
 pub(crate) use catalog::{Catalog, CatalogEntry, alphabetical};
 pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
@@ -105,6 +107,7 @@ pub struct Directory {
     /// Oldest first.
     silences: Vec<Silence>,
     status_pages: status_pages::StatusPages,
+    subscribers: BTreeMap<StatusPageId, Subscribers>,
     regions: BTreeMap<Region, RegionRecord>,
     /// The regions of `default` that this project can use. Empty in `default` itself.
     shared_regions: Arc<BTreeMap<Region, RegionRecord>>,

@@ -28,6 +28,7 @@ mod provision;
 mod quota;
 mod recent_history;
 mod status_pages;
+mod subscribers;
 mod uptime;
 
 pub(crate) use answers::Answers;

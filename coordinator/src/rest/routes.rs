@@ -166,6 +166,8 @@ pub(super) static ROUTES: &[Route] = {
     route(Delete, "/status-pages/{ref}", "StatusPageService/DeleteStatusPage", "deleteStatusPage"),
     route(Post,   "/status-pages/{ref}/posts", "StatusPageService/CreatePost", "createPost"),
     route(Delete, "/status-pages/{ref}/posts/{number}", "StatusPageService/DeletePost", "deletePost"),
+    route(Get,    "/status-pages/{ref}/subscribers", "StatusPageService/ListSubscribers", "listSubscribers"),
+    route(Delete, "/status-pages/{ref}/subscribers/{email}", "StatusPageService/DeleteSubscriber", "deleteSubscriber"),
 
     route(Get,    "/projects", "ProjectService/ListProjects", "listProjects"),
     route(Post,   "/projects", "ProjectService/CreateProject", "createProject"),

@@ -17,6 +17,7 @@ use vigilmon_common::notify::row::Row;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 
@@ -73,6 +74,8 @@ pub enum Change {
     PutPost(StatusPageId, Box<Post>),
     /// A post is gone, by its number.
     RemovePost(StatusPageId, u64),
+    /// The subscribers of a status page changed.
+    Subscriber(StatusPageId, SubscriberChange),
     /// A region was named.
     PutRegion(RegionRecord),
     /// A region is gone.
@@ -179,6 +182,8 @@ pub struct State {
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// Their posts, by number.
     pub posts: BTreeMap<(StatusPageId, u64), Post>,
+    /// The subscribers of each page that has ever had any.
+    pub subscribers: BTreeMap<StatusPageId, Subscribers>,
     /// Regions.
     pub regions: BTreeMap<Region, RegionRecord>,
     /// Agents.
@@ -219,12 +224,21 @@ impl State {
             silences: BTreeMap::new(),
             status_pages: BTreeMap::new(),
             posts: BTreeMap::new(),
+            subscribers: BTreeMap::new(),
             regions: BTreeMap::new(),
             agents: BTreeMap::new(),
             agent_tokens: BTreeMap::new(),
             api_tokens: BTreeMap::new(),
             accounts: Accounts::default(),
             generations: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn change_subscribers(&mut self, page: StatusPageId, change: SubscriberChange) {
+        let subscribers = self.subscribers.entry(page).or_default();
+        subscribers.apply(change);
+        if *subscribers == Subscribers::new() {
+            self.subscribers.remove(&page);
         }
     }
 

@@ -189,7 +189,7 @@ async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
     Ok(exit::DONE)
 }
 
-/// Reports the removal of a member or a user.
+/// Reports the removal of a member, a user or a subscriber.
 pub(super) fn removed(email: &str, format: Format) -> u8 {
     let email = email.trim().to_lowercase();
     let value = json!({ "email": email, "removed": true });

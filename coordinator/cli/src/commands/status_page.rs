@@ -14,6 +14,7 @@ use crate::pages;
 
 mod post;
 mod show;
+mod subscribers;
 
 /// What is done with status pages.
 #[derive(Debug, Subcommand)]
@@ -34,10 +35,15 @@ pub(crate) enum StatusPageCommand {
     /// list flag replaces the whole list, and each removed entry is printed. To change single
     /// entries, prefix any list flag with add- or remove-, as in --add-monitors or --remove-monitors.
     Edit(EditArgs),
-    /// Remove a status page and its posts
+    /// Remove a status page with its posts and subscribers
     Remove(Named),
     /// Post a notice or an update on a status page, or remove a post
     Post(post::PostArgs),
+    /// List the email subscribers of a status page, or remove one
+    #[command(after_help = "Examples:\n  \
+        vigilmon status-page subscribers acme\n  \
+        vigilmon status-page subscribers acme --remove reader@example.com")]
+    Subscribers(subscribers::SubscribersArgs),
 }
 
 /// A status page by name or id.
@@ -118,6 +124,7 @@ pub(crate) async fn run(
             Ok(done(format, &format!("removed {name}"), &value))
         }
         StatusPageCommand::Post(args) => post::run(args, client, format).await,
+        StatusPageCommand::Subscribers(args) => subscribers::run(args, client, format).await,
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
+use vigilmon_common::account::Email;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
 use vigilmon_common::id::{IncidentId, RouteId, StatusPageId};
@@ -97,6 +98,7 @@ impl Editor {
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
         post(reference: &str, status: PostStatus, text: String) -> Post;
         remove_post(reference: &str, number: u64) -> ();
+        remove_subscriber(reference: &str, email: Email) -> ();
 
         apply(plan: Plan) -> ();
     }

@@ -42,6 +42,9 @@ impl Directory {
         let mut page = page.clone();
         page.entries
             .retain(|entry| self.watched_name(entry.watched).is_some());
+        if let Some(subscribers) = state.subscribers.get(&page.id) {
+            self.subscribers.insert(page.id, subscribers.clone());
+        }
         let posts = state.posts.range((page.id, 0)..=(page.id, u64::MAX));
         let posts = posts.map(|(_, post)| post.clone()).collect();
         self.put_public_page(PublicPage { page, posts });
@@ -136,6 +139,7 @@ impl Directory {
     pub(crate) fn remove_status_page(&mut self, id: StatusPageId) {
         self.remove_page_keys(id, &[]);
         self.status_pages.pages.remove(&id);
+        self.subscribers.remove(&id);
         self.status_pages.by_host.retain(|_, of| *of != id);
     }
 }

@@ -53,6 +53,7 @@ mod routes;
 mod silences;
 mod status_pages;
 mod storage;
+mod subscribers;
 mod system;
 mod tokens;
 mod unjudged;
@@ -185,7 +186,10 @@ impl Fleet {
                     }
                 }
                 _ = tick.tick() => self.tick().await?,
-                _ = prune.tick() => agents::store(self.in_default().prune_accounts().await)?,
+                _ = prune.tick() => {
+                    agents::store(self.in_default().prune_accounts().await)?;
+                    agents::store(self.prune_subscribers().await)?;
+                }
             }
         }
     }

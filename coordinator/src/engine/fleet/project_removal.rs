@@ -181,6 +181,7 @@ fn deletions(directory: &Directory) -> Vec<Change> {
                 .iter()
                 .map(|it| Change::RemovePost(id, it.number)),
         );
+        changes.extend(directory.subscriber_deletions(id));
         changes.push(Change::RemoveStatusPage(id));
     }
     changes.extend(

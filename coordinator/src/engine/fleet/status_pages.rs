@@ -76,7 +76,7 @@ impl ProjectFleet<'_> {
         Ok(page)
     }
 
-    /// Removes a page with its posts.
+    /// Removes a page with its posts and subscribers.
     pub(crate) async fn remove_status_page(
         &mut self,
         by: &Actor,
@@ -90,6 +90,7 @@ impl ProjectFleet<'_> {
         let mut changes: Vec<Change> = posts
             .map(|post| Change::RemovePost(page.id, post.number))
             .collect();
+        changes.extend(self.directory.read().subscriber_deletions(page.id));
         changes.push(Change::RemoveStatusPage(page.id));
         changes.push(self.noted(by, "status_page.remove", page));
         self.commit(changes).await?;
@@ -162,7 +163,10 @@ impl ProjectFleet<'_> {
         audit::entry(by, action, &object, page.slug.as_str(), "", now)
     }
 
-    fn find_status_page(&self, reference: &str) -> Result<Arc<PublicPage>, CommandError> {
+    pub(super) fn find_status_page(
+        &self,
+        reference: &str,
+    ) -> Result<Arc<PublicPage>, CommandError> {
         let found = self.directory.read().status_page(reference).cloned();
         found.ok_or_else(|| not_found(Object::StatusPage, reference))
     }

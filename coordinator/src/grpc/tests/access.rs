@@ -127,7 +127,8 @@ const EDITOR_RPCS: &str = "
     RouteService/CreateRoute RouteService/UpdateRoute RouteService/DeleteRoute
     SilenceService/CreateSilence SilenceService/DeleteSilence
     StatusPageService/CreateStatusPage StatusPageService/UpdateStatusPage StatusPageService/DeleteStatusPage
-    StatusPageService/CreatePost StatusPageService/DeletePost";
+    StatusPageService/CreatePost StatusPageService/DeletePost
+    StatusPageService/ListSubscribers StatusPageService/DeleteSubscriber";
 const ADMIN_RPCS: &str = "
     AdminService/Backup AdminService/Diagnose AuditService/ListAuditEntries
     FleetService/CreateRegion FleetService/UpdateRegion FleetService/DeleteRegion FleetService/RevokeAgent

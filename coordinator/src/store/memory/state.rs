@@ -120,6 +120,7 @@ fn puts(state: State) -> Vec<Change> {
         silences,
         status_pages,
         posts,
+        subscribers,
         regions,
         agents,
         agent_tokens,
@@ -159,6 +160,10 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(pages.map(|p| Change::PutStatusPage(Box::new(p))));
     let posts = posts.into_iter();
     puts.extend(posts.map(|((page, _), post)| Change::PutPost(page, Box::new(post))));
+    for (page, subscribers) in subscribers {
+        let changes = subscribers.into_changes();
+        puts.extend(changes.map(|change| Change::Subscriber(page, change)));
+    }
     puts.extend(regions.into_values().map(Change::PutRegion));
     puts.extend(agents.into_values().map(Change::PutAgent));
     puts.extend(agent_tokens.into_values().map(Change::PutAgentToken));
@@ -203,6 +208,7 @@ impl Inner {
             Change::RemoveStatusPage(id) => drop(state.status_pages.remove(&id)),
             Change::PutPost(page, post) => drop(state.posts.insert((page, post.number), *post)),
             Change::RemovePost(page, number) => drop(state.posts.remove(&(page, number))),
+            Change::Subscriber(page, change) => state.change_subscribers(page, change),
             Change::PutRegion(region) => {
                 state.regions.insert(region.region.clone(), region);
             }

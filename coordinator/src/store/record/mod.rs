@@ -25,6 +25,7 @@ mod row;
 mod silence;
 pub(super) mod state;
 mod status_page;
+mod subscriber;
 pub(super) mod summaries;
 
 pub use monitor::{Plain, Seal, SealError};

@@ -13,6 +13,7 @@ use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId}
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
 
 use super::{
@@ -59,10 +60,12 @@ enum Table {
     Member = 22,
     Session = 23,
     Link = 24,
+    Subscriber = 25,
+    SubscriberLedger = 26,
 }
 
 impl Table {
-    const ALL: [Self; 24] = [
+    const ALL: [Self; 26] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -87,6 +90,8 @@ impl Table {
         Self::Member,
         Self::Session,
         Self::Link,
+        Self::Subscriber,
+        Self::SubscriberLedger,
     ];
 }
 
@@ -186,6 +191,17 @@ impl Writes {
         }
     }
 
+    fn add_subscriber(&mut self, page: StatusPageId, change: SubscriberChange) {
+        let subscriber = |number| numbered_key(Table::Subscriber, page, number);
+        let ledger = fleet(Table::SubscriberLedger, page.as_bytes());
+        match change {
+            SubscriberChange::Put(it) => self.put(subscriber(it.number), &(page, it)),
+            SubscriberChange::Remove(number) => self.remove(subscriber(number)),
+            SubscriberChange::PutLedger(it) => self.put(ledger, &(page, it)),
+            SubscriberChange::RemoveLedger => self.remove(ledger),
+        }
+    }
+
     fn add(&mut self, place: u32, change: Change, seal: &dyn Seal) {
         use Table::{
             Agent, AgentToken, ApiToken, Channel, Durable, Heartbeat, HeartbeatDurable, Monitor,
@@ -228,9 +244,13 @@ impl Writes {
             Change::RemoveStatusPage(id) => self.remove(fleet(StatusPage, id.as_bytes())),
             Change::PutPost(page, post) => {
                 let value = frame(&status_page::post_message(page, &post));
-                self.writes.push((post_key(page, post.number), Some(value)));
+                let key = numbered_key(Table::Post, page, post.number);
+                self.writes.push((key, Some(value)));
             }
-            Change::RemovePost(page, number) => self.remove(post_key(page, number)),
+            Change::RemovePost(page, number) => {
+                self.remove(numbered_key(Table::Post, page, number))
+            }
+            Change::Subscriber(page, change) => self.add_subscriber(page, change),
             Change::PutRegion(r) => self.put(fleet(Region, r.region.as_str().as_bytes()), &r),
             Change::RemoveRegion(r) => self.remove(fleet(Region, r.as_str().as_bytes())),
             Change::PutAgent(a) => self.put(fleet(Agent, a.id.as_bytes()), &a),
@@ -302,8 +322,9 @@ fn emails_key(project: ProjectId) -> Vec<u8> {
     )
 }
 
-fn post_key(page: StatusPageId, number: u64) -> Vec<u8> {
-    let mut key = fleet(Table::Post, page.as_bytes());
+/// The key of a record that is numbered within its status page.
+fn numbered_key(table: Table, page: StatusPageId, number: u64) -> Vec<u8> {
+    let mut key = fleet(table, page.as_bytes());
     key.extend(number.to_be_bytes());
     key
 }
@@ -531,6 +552,14 @@ fn take(
         Table::Post => {
             let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;
             state.posts.insert((page, post.number), post);
+        }
+        Table::Subscriber => {
+            let (page, subscriber) = read(value)?;
+            state.change_subscribers(page, SubscriberChange::Put(subscriber));
+        }
+        Table::SubscriberLedger => {
+            let (page, ledger) = read(value)?;
+            state.change_subscribers(page, SubscriberChange::PutLedger(ledger));
         }
         Table::Region => put!(regions, region),
         Table::Agent => put!(agents, id),

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::heartbeat;
-use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::id::{Epoch, ProjectId, StatusPageId};
 use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::status_page::subscriber::Subscribers;
 
 use super::super::bed::Bed;
 use super::super::samples::{self, EPOCH};
@@ -16,6 +17,7 @@ on_every_engine! {
     what_was_put_is_there_until_it_is_removed
     a_commit_is_whole_and_its_last_word_holds
     an_email_count_is_removed_with_its_project
+    subscribers_are_stored_per_page_until_they_are_cleared
     commits_are_numbered_over_reopens
     many_commits_at_once_are_all_there
     a_large_record_grows_and_shrinks
@@ -118,6 +120,32 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert!(state.agents.is_empty() && state.agent_tokens.is_empty());
     assert!(state.api_tokens.is_empty());
     assert_eq!(state.epoch, Epoch::from_bytes([1; 16]));
+}
+
+async fn subscribers_are_stored_per_page_until_they_are_cleared(bed: &mut Bed) {
+    let now = samples::DAY_START;
+    let mut subscribers = Subscribers::new();
+    for (n, address) in (1..).zip(["a@example.com", "büro+x@bücher.example"]) {
+        let changes = subscribers.subscribe(address.parse().unwrap(), [n; 16], now);
+        for change in changes.unwrap() {
+            subscribers.apply(change);
+        }
+    }
+    for change in subscribers.confirm(2, now) {
+        subscribers.apply(change);
+    }
+    let [first, second] = [1, 2].map(|n| StatusPageId::from_bytes([n; 16]));
+    for page in [first, second] {
+        let changes = subscribers.clone().into_changes();
+        let changes = changes.map(|it| Change::Subscriber(page, it)).collect();
+        bed.stores.state.commit(changes).await.unwrap();
+    }
+    let removals = subscribers.clear().map(|it| Change::Subscriber(first, it));
+    let removals = removals.collect();
+    bed.stores.state.commit(removals).await.unwrap();
+    bed.reopen().await;
+    let stored = Vec::from_iter(bed.state().await.subscribers);
+    assert_eq!(stored, [(second, subscribers)]);
 }
 
 async fn a_commit_is_whole_and_its_last_word_holds(bed: &mut Bed) {

@@ -1,0 +1,82 @@
+//! `vigilmon status-page subscribers …`
+
+use clap::Args;
+use serde_json::{Value, json};
+use vigilmon_proto::v1;
+
+use crate::client::Client;
+use crate::commands::member;
+use crate::failure::{Failure, exit};
+use crate::output::{self, Format};
+use crate::{format, pages};
+
+/// The page whose subscribers are listed, and optionally the address to remove.
+#[derive(Args, Debug)]
+pub(crate) struct SubscribersArgs {
+    /// Status page name or ID
+    #[arg(value_name = "SLUG")]
+    name: String,
+    /// Remove this address instead of listing the subscribers
+    #[arg(long, value_name = "EMAIL")]
+    remove: Option<String>,
+}
+
+/// Runs the command, and returns the exit code.
+pub(super) async fn run(
+    args: &SubscribersArgs,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    let Some(email) = &args.remove else {
+        return list(&args.name, client, format).await;
+    };
+    let request = v1::DeleteSubscriberRequest {
+        project: client.project.clone(),
+        r#ref: args.name.clone(),
+        email: email.clone(),
+    };
+    let deleted = client.status_pages().delete_subscriber(request).await;
+    deleted.map_err(|status| Failure::from(status).rename_field("email", "--remove"))?;
+    Ok(member::removed(email, format))
+}
+
+async fn list(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
+    let subscribers = pages::all(async |page_token| {
+        let request = v1::ListSubscribersRequest {
+            project: client.project.clone(),
+            r#ref: name.to_owned(),
+            page_size: pages::size(usize::MAX),
+            page_token,
+            search: String::new(),
+        };
+        let page = client.status_pages().list_subscribers(request).await?;
+        let page = page.into_inner();
+        Ok((page.subscribers, page.next_page_token))
+    })
+    .await?;
+    match format {
+        Format::Table => output::whole_table(
+            ["EMAIL…", "STATE", "SINCE (UTC)"],
+            subscribers.iter().map(row).collect(),
+        ),
+        format => output::data(format, &subscribers.iter().map(to_json).collect::<Value>()),
+    }
+    Ok(exit::DONE)
+}
+
+fn row(subscriber: &v1::Subscriber) -> [String; 3] {
+    let since = format::time_text(subscriber.since.as_ref());
+    [subscriber.email.clone(), state(subscriber), since]
+}
+
+fn to_json(subscriber: &v1::Subscriber) -> Value {
+    json!({
+        "email": subscriber.email,
+        "state": state(subscriber),
+        "since": format::time_json(subscriber.since.as_ref()),
+    })
+}
+
+fn state(subscriber: &v1::Subscriber) -> String {
+    format::word(subscriber.state().as_str_name(), "SUBSCRIBER_STATE_")
+}
