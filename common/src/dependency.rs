@@ -85,14 +85,34 @@ impl Graph {
         reachable(id, |node| self.children(node))
     }
 
-    /// The nearest ancestor that is down while none of its own ancestors is.
-    pub fn root_cause(
+    /// The root cause of each of `ids` that has an ancestor that is down. A root cause is down while
+    /// none of its own ancestors is. Of several, the one behind the earliest parent is chosen.
+    pub fn root_causes(
+        &self,
+        ids: impl IntoIterator<Item = MonitorId>,
+        is_down: &dyn Fn(MonitorId) -> bool,
+    ) -> BTreeMap<MonitorId, MonitorId> {
+        let mut known = BTreeMap::new();
+        let cause = |id| Some((id, self.root_cause(id, is_down, &mut known)?));
+        ids.into_iter().filter_map(cause).collect()
+    }
+
+    /// Recurses at most [`LEVELS_MAX`] deep in a valid graph.
+    fn root_cause(
         &self,
         id: MonitorId,
-        is_down: impl Fn(MonitorId) -> bool,
+        is_down: &dyn Fn(MonitorId) -> bool,
+        known: &mut BTreeMap<MonitorId, Option<MonitorId>>,
     ) -> Option<MonitorId> {
-        let mut down = self.ancestors(id).into_iter().filter(|it| is_down(*it));
-        down.find(|it| !self.ancestors(*it).into_iter().any(&is_down))
+        if let Some(cause) = known.get(&id) {
+            return *cause;
+        }
+        let cause = self.parents(id).iter().find_map(|&parent| {
+            let above = self.root_cause(parent, is_down, known);
+            above.or_else(|| is_down(parent).then_some(parent))
+        });
+        known.insert(id, cause);
+        cause
     }
 }
 

@@ -28,7 +28,7 @@ use crate::silence::Silence;
 use crate::status_page::StatusPage;
 use crate::time::Time;
 
-/// Most dependents that a note lists by name.
+/// Most dependents that a warning lists by name.
 const DEPENDENTS_NAMED_MAX: usize = 10;
 
 /// An edit that can invalidate references.
@@ -78,6 +78,8 @@ pub struct Updates {
     pub heartbeats: Vec<Arc<Heartbeat>>,
     /// One sentence for users about each object that a removal affects.
     pub notes: Vec<String>,
+    /// For each removed parent, one sentence for users about the dependents that lose it.
+    pub warnings: BTreeMap<Name, String>,
 }
 
 impl Referrers<'_> {
@@ -103,7 +105,7 @@ impl Referrers<'_> {
         updates
     }
 
-    /// Adds one note per removed parent, because it can have thousands of dependents.
+    /// Adds one warning per removed parent, because it can have thousands of dependents.
     fn drop_parents(&self, removed: &BTreeMap<MonitorId, Name>, now: Time, updates: &mut Updates) {
         let mut dependents: BTreeMap<&Name, Vec<Name>> = BTreeMap::new();
         let mut remaining = |id: MonitorId, name: &Name, parents: &[MonitorId]| {
@@ -134,12 +136,13 @@ impl Referrers<'_> {
             }
         }
         for (parent, names) in dependents {
-            updates.notes.push(lost_parent_note(parent, names));
+            let warning = lost_parent_warning(parent, names);
+            updates.warnings.insert(parent.clone(), warning);
         }
     }
 }
 
-fn lost_parent_note(parent: &Name, mut dependents: Vec<Name>) -> String {
+fn lost_parent_warning(parent: &Name, mut dependents: Vec<Name>) -> String {
     dependents.sort();
     let named = dependents.iter().take(DEPENDENTS_NAMED_MAX);
     let mut list = named.map(Name::as_str).collect::<Vec<_>>().join(", ");

@@ -62,9 +62,14 @@ fn a_diamond_lists_each_relative_once_and_nearest_first() {
     graph.set(id(3), &ids([2, 1]));
     assert_eq!(graph.ancestors(id(3)), ids([2, 1, 0]));
     assert_eq!(graph.dependents(id(0)), ids([1, 2, 3]));
-    assert_eq!(graph.root_cause(id(3), |_| true), Some(id(0)));
-    assert_eq!(graph.root_cause(id(3), |it| it == id(1)), Some(id(1)));
-    assert_eq!(graph.root_cause(id(0), |_| true), None);
+    let causes = |down: &[usize]| {
+        let down = ids(down.iter().copied());
+        graph.root_causes(ids([0, 3]), &|it| down.contains(&it))
+    };
+    assert_eq!(causes(&[0, 1, 2, 3]), BTreeMap::from([(id(3), id(0))]));
+    assert_eq!(causes(&[0]), BTreeMap::from([(id(3), id(0))]));
+    assert_eq!(causes(&[1]), BTreeMap::from([(id(3), id(1))]));
+    assert!(causes(&[3]).is_empty());
 
     graph.remove(id(2));
     assert_eq!(graph.ancestors(id(3)), ids([1, 0]));

@@ -109,7 +109,7 @@ fn a_silence_ends_with_its_last_channel() {
 }
 
 #[test]
-fn dependents_lose_removed_parents_with_one_note_per_parent() {
+fn dependents_lose_removed_parents_with_one_warning_per_parent() {
     let id = |number| MonitorId::from_bytes([number; 16]);
     let heartbeat = |number: u8| {
         let draft = crate::heartbeat::HeartbeatDraft {
@@ -145,7 +145,7 @@ fn dependents_lose_removed_parents_with_one_note_per_parent() {
         assert_eq!(saved.version, 2);
     }
     assert_eq!(
-        updates.notes,
+        updates.warnings.into_values().collect::<Vec<_>>(),
         [
             "h02, h03, h04, h05, h06, h07, h08, h09, h10, h11 and 2 others no longer depend on router"
         ]

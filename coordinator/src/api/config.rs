@@ -110,7 +110,9 @@ pub(crate) async fn preview_removal(
         }
         (None, None) => return Err(error::not_found(Object::Monitor, &request.id)),
     };
-    let notes = directory.follow(&edit, ctx.now()).notes;
+    let updates = directory.follow(&edit, ctx.now());
+    warnings.extend(updates.warnings.into_values());
+    let notes = updates.notes;
     Ok(v1::PreviewRemovalResponse { notes, warnings })
 }
 

@@ -12,7 +12,7 @@ use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
 use vigilmon_proto::convert::time;
 use vigilmon_proto::v1;
 
-use super::{Editor, Object, Result, Viewer, error, page};
+use super::{Editor, Object, Result, Viewer, dependency, error, page};
 use crate::engine::IncidentPlace;
 
 /// Longest note and comment, in characters.
@@ -115,7 +115,7 @@ pub(crate) async fn filter(
 
 pub(crate) async fn get(ctx: &Viewer, request: v1::GetIncidentRequest) -> Result<v1::Incident> {
     let incident = find(ctx, &request.r#ref).await?;
-    Ok(to_wire(ctx, &incident, Detail::Transitions))
+    with_dependencies(ctx, &incident, Detail::Transitions).await
 }
 
 pub(crate) async fn acknowledge(
@@ -156,7 +156,20 @@ pub(crate) async fn explain(
 ) -> Result<v1::ExplainIncidentResponse> {
     let incident = find(ctx, &request.r#ref).await?;
     Ok(v1::ExplainIncidentResponse {
-        incident: Some(to_wire(ctx, &incident, Detail::Evidence)),
+        incident: Some(with_dependencies(ctx, &incident, Detail::Evidence).await?),
+    })
+}
+
+async fn with_dependencies(
+    ctx: &Viewer,
+    incident: &Incident,
+    detail: Detail,
+) -> Result<v1::Incident> {
+    let down_ancestors = dependency::down_ancestors(ctx, incident).await?;
+    Ok(v1::Incident {
+        down_ancestors,
+        affected_dependents: dependency::summary(ctx, &dependency::affected(ctx, incident)),
+        ..to_wire(ctx, incident, detail)
     })
 }
 

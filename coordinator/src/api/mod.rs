@@ -29,7 +29,7 @@ mod config;
 mod context;
 pub(crate) mod delivery;
 mod demo;
-mod dependency;
+pub(crate) mod dependency;
 pub(crate) mod diagnose;
 mod error;
 mod event;

@@ -13,7 +13,7 @@ use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire, updat
 use vigilmon_proto::v1;
 
 use super::warnings::unrouted_since;
-use super::{Editor, Object, Result, Viewer, error, etag, names, page};
+use super::{Editor, Object, Result, Viewer, dependency, error, etag, names, page};
 
 /// The route that an update replaces, and its expected version.
 type Replaces = (RouteId, Option<u64>);
@@ -95,7 +95,8 @@ pub(crate) async fn explain(
         monitor: name,
         explanations: to_wire(&explanations),
         warnings: to_wire(&warnings),
-        ..Default::default()
+        ancestors: dependency::ancestors(ctx, &request.monitor),
+        down_ancestors: dependency::current_outages(ctx, &request.monitor),
     })
 }
 

@@ -274,6 +274,7 @@ fn show(incident: &v1::Incident) -> Vec<String> {
         lines.extend(format::wrapped_field(label, &other));
     }
     lines.extend(annotations(incident));
+    lines.extend(super::dependencies::incident_lines(incident));
     lines.extend(incident.heartbeat.iter().flat_map(facts::lines));
     if !incident.named.is_empty() {
         lines.extend(format::filled("Regions", incident.named.clone(), ", "));
@@ -382,6 +383,9 @@ fn to_json(incident: &v1::Incident) -> Value {
         "regions": regions,
         "heartbeat": incident.heartbeat.as_ref().map(facts::to_json),
         "comparison": incident.comparison.as_ref().map(comparison::to_json),
+        "down_ancestors": super::dependencies::ancestors_json(&incident.down_ancestors),
+        "affected_dependents": incident.affected_dependents.as_ref().map(|it| &it.names),
+        "affected_dependent_count": incident.affected_dependents.as_ref().map(|it| it.count),
         "transitions": incident.transitions.iter().map(why::transition_json).collect::<Value>(),
     })
 }

@@ -15,6 +15,7 @@ mod channel;
 mod configuration;
 mod coordinator;
 mod demo;
+mod dependencies;
 mod doctor;
 mod heartbeat;
 mod incident;

@@ -30,13 +30,14 @@ const RESULTS_SHOWN: u32 = 50;
 /// Most results of one call.
 const RESULTS_MAX: i64 = 10_000;
 /// Flags that `monitor check` accepts, but that have no effect on a single check.
-const SAVED_ONLY: [&str; 6] = [
+const SAVED_ONLY: [&str; 7] = [
     "failures",
     "successes",
     "regional-after",
     "severity",
     "label",
     "notify",
+    "depends-on",
 ];
 
 /// What is done with monitors.

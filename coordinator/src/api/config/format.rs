@@ -93,6 +93,15 @@ impl ChangeList {
                 ..step(Object::Monitor, name, save, changes)
             });
         }
+        let removal = |object, name: &Name| v1::ConfigStep {
+            advice: plan
+                .references
+                .warnings
+                .get(name)
+                .cloned()
+                .unwrap_or_default(),
+            ..removal(object, name)
+        };
         let gone = plan.gone.iter().map(|gone| &gone.spec.name);
         steps.extend(gone.map(|name| removal(Object::Monitor, name)));
         for save in &plan.heartbeats {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLockReadGuard};
 
+use vigilmon_common::dependency::Graph;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, StatusPageId};
 use vigilmon_common::monitor::Monitor;
@@ -35,6 +36,7 @@ impl Resources<'_> {
         pub(crate) fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;
         pub(crate) fn watched_name(id: MonitorId) -> Option<Name>;
         pub(crate) fn names_of(ids: &[MonitorId]) -> Vec<String>;
+        pub(crate) fn dependencies() -> &Arc<Graph>;
         pub(crate) fn missing_monitors(matcher: &[Name]) -> Vec<String>;
         pub(crate) fn can_match(matcher: &[Name]) -> bool;
         pub(crate) fn follow(edit: &Edit, now: Time) -> Updates;

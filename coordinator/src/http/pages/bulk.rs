@@ -264,7 +264,7 @@ impl BulkPage {
             Action::Delete => {
                 let removed = batch.pending.iter().map(|it| (it.id, it.spec.name.clone()));
                 let (edit, now) = (Edit::Remove(removed.collect()), ctx.now());
-                let notes = ctx.resources().follow(&edit, now).notes;
+                let updates = ctx.resources().follow(&edit, now);
                 // Silences cannot be edited.
                 let reword = |note: String| match note.starts_with("silence ")
                     || note.starts_with("maintenance ")
@@ -275,7 +275,8 @@ impl BulkPage {
                     ),
                     false => note,
                 };
-                notes.into_iter().map(reword).collect()
+                let notes = updates.notes.into_iter().map(reword);
+                notes.chain(updates.warnings.into_values()).collect()
             }
             Action::Pause | Action::Resume | Action::Silence | Action::Label => Vec::new(),
         };

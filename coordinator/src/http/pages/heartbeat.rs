@@ -15,6 +15,7 @@ use vigilmon_common::heartbeat::{
 use vigilmon_common::time::Time;
 
 use self::pings::PingRow;
+use super::dependencies::Dependencies;
 use super::format::{When, ran};
 use super::heartbeats::Why;
 use super::incidents::IncidentRow;
@@ -88,6 +89,7 @@ struct HeartbeatPage {
     severity: &'static str,
     labels: Vec<String>,
     annotations: Annotations,
+    dependencies: Dependencies,
     uptime: Vec<Figure>,
     runs: Vec<Run>,
     /// Runs in progress that are not listed.
@@ -134,6 +136,7 @@ pub(super) async fn page(
     let read = Read::of(&ctx, &heartbeat, listed).await?;
     let page = HeartbeatPage {
         silences: Silences::active(&ctx, Some((&*heartbeat).into())),
+        dependencies: Dependencies::of(&ctx, heartbeat.id),
         ..shown(frame, &heartbeat, secret, read, now)
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))
@@ -234,6 +237,7 @@ fn shown(
         severity: spec.severity.as_str(),
         labels: labels.collect(),
         annotations: spec.annotations.clone(),
+        dependencies: Dependencies::default(),
         uptime: read.uptime,
         runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),
         more_runs: view.runs.len().saturating_sub(RUNS_MAX),

@@ -18,6 +18,7 @@ use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
 
 use self::comparison::ComparisonTable;
+use super::dependencies::RelatedOutages;
 use super::format::{When, lasting, vote};
 use super::incidents::{span, what};
 use super::{
@@ -102,6 +103,7 @@ struct IncidentPage {
     silences: Vec<(String, When)>,
     affected: Vec<String>,
     annotations: Annotations,
+    outages: RelatedOutages,
     comparison: Option<ComparisonTable>,
     steps: Vec<Step>,
     deliveries: Vec<Delivery>,
@@ -117,11 +119,13 @@ pub(super) async fn page(
     let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
     let incident = api::incident::find(&ctx, &id).await?;
     let deliveries = deliveries(&ctx, &incident).await?;
+    let outages = RelatedOutages::of(&ctx, &incident).await?;
     let now = ctx.now();
     let page = shown(
         frame,
         &incident,
         deliveries,
+        outages,
         &ctx.resources(),
         &ctx.routing(),
         now,
@@ -133,6 +137,7 @@ fn shown(
     frame: Frame,
     incident: &Incident,
     deliveries: Vec<Delivery>,
+    outages: RelatedOutages,
     directory: &Resources,
     routing: &Routing,
     now: Time,
@@ -167,6 +172,7 @@ fn shown(
         silences: silences(incident, routing, now),
         taken_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
+        outages,
         annotations: match &incident.subject {
             Subject::Monitor(facts) => facts.annotations.clone(),
             Subject::System(_) => Annotations::default(),

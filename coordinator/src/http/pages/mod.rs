@@ -52,6 +52,7 @@ mod channels;
 mod check;
 mod code_spans;
 mod cookie;
+mod dependencies;
 mod favicon;
 mod fields;
 mod filter_form;

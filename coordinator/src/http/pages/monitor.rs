@@ -17,6 +17,7 @@ use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::without_flags;
 
+use super::dependencies::Dependencies;
 use super::format::{When, failing_since, measured, said, status_reason, vote};
 use super::history_bar::{HistoryBar, HistoryBars};
 use super::incident::agent_name;
@@ -120,6 +121,7 @@ struct MonitorPage {
     timeout: String,
     severity: &'static str,
     annotations: Annotations,
+    dependencies: Dependencies,
     warnings: Vec<warnings::Warning>,
     history: HistoryBar,
     response_time: Option<String>,
@@ -169,6 +171,7 @@ async fn shown(
     let readings = ctx.readings().read().get(&monitor.id).copied();
     let uptimes = ctx.uptime_lately(&[monitor.id]);
     let silences = Silences::active(ctx, Some(monitor.into()));
+    let dependencies = Dependencies::of(ctx, monitor.id);
     let directory = ctx.resources();
     let spec = &monitor.spec;
     let since = failing_since(&view).unwrap_or(view.since);
@@ -196,6 +199,7 @@ async fn shown(
         timeout: duration::format(spec.timeout),
         severity: spec.severity.as_str(),
         annotations: spec.annotations.clone(),
+        dependencies,
         warnings: warnings::of(spec, &view, &directory),
         history,
         response_time: readings.and_then(|it| it.response_time).map(measured),

@@ -17,6 +17,7 @@ use super::system_incidents::SystemIncidents;
 use super::{Frame, PageResult, Pages, Wanted, uptime};
 use crate::api::Viewer;
 
+mod causes;
 mod controls;
 mod order;
 mod query;

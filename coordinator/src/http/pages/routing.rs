@@ -11,6 +11,7 @@ use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{By, Explanation, Heard};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{Watched, unheard};
+use vigilmon_proto::v1;
 
 use super::fields::watched_names;
 use super::monitor::actions::Sure;
@@ -69,6 +70,7 @@ struct RoutingPage {
     offered: Vec<String>,
     /// Or that there is no such monitor.
     explained: Option<Result<Vec<Heading>, String>>,
+    down_ancestors: Vec<v1::AncestorIncident>,
 }
 
 /// The routes.
@@ -96,6 +98,7 @@ pub(super) async fn page(
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let silences = Silences::active(&ctx, None);
+    let down_ancestors = api::dependency::current_outages(&ctx, &of);
     let directory = ctx.resources();
     let page = RoutingPage {
         silences,
@@ -109,6 +112,7 @@ pub(super) async fn page(
         of,
         offered: watched_names(&directory).take(OFFERED_MAX).collect(),
         explained,
+        down_ancestors,
     };
     drop(directory);
     wanted.answer(&page.frame, &page, &page.as_main())

@@ -15,7 +15,7 @@ use super::urls::Seen;
 use super::{marks, pings, urls};
 use crate::client::Client;
 use crate::commands::silence::Silences;
-use crate::commands::uptime;
+use crate::commands::{dependencies, uptime};
 use crate::failure::{Failure, exit};
 use crate::format::{self, INDENT, field};
 use crate::output::{self, Format};
@@ -118,6 +118,7 @@ pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
         "created_at": time(&heartbeat.create_time),
         "updated_at": time(&heartbeat.update_time),
     });
+    dependencies::add_json(&mut value, &spec.depends_on, heartbeat.dependents.as_ref());
     if let Some(fields) = value.as_object_mut() {
         fields.extend(schedule_json(&spec));
     }
@@ -233,6 +234,10 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
     if !spec.notify.is_empty() {
         lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
     }
+    lines.extend(dependencies::lines(
+        &spec.depends_on,
+        heartbeat.dependents.as_ref(),
+    ));
     lines.extend(format::annotations(spec.description(), spec.runbook_url()));
     if !state.incident.is_empty() {
         lines.push(field("Incident", &state.incident));

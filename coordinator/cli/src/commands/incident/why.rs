@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use super::{annotations, comparison, facts, kind, name, scope, status};
+use crate::commands::dependencies;
 use crate::format;
 
 /// The explanation, line by line.
@@ -18,6 +19,7 @@ pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
     let reason = format::reason_text(incident.reason.as_ref());
     lines.extend(format::wrapped("  ", &reason));
     lines.extend(annotations(incident));
+    lines.extend(dependencies::incident_lines(incident));
     if let Some(v1::incident::Subject::System(facts)) = &incident.subject {
         if facts.summary != reason {
             lines.extend(format::wrapped("  ", &facts.summary));

@@ -5,7 +5,7 @@ use vigilmon_common::certificate;
 use vigilmon_proto::v1;
 
 use crate::commands::silence::Silences;
-use crate::commands::uptime;
+use crate::commands::{dependencies, uptime};
 use crate::format;
 use crate::output::{self, Format};
 
@@ -73,6 +73,7 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
         "created_at": format::time_json(monitor.create_time.as_ref()),
         "updated_at": format::time_json(monitor.update_time.as_ref()),
     });
+    dependencies::add_json(&mut value, &spec.depends_on, monitor.dependents.as_ref());
     if let Some(check) = check(&spec) {
         value[&monitor.kind] = demands::json_of_check(check);
     }
@@ -195,6 +196,10 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     if !spec.notify.is_empty() {
         lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
     }
+    lines.extend(dependencies::lines(
+        &spec.depends_on,
+        monitor.dependents.as_ref(),
+    ));
     lines.extend(format::annotations(spec.description(), spec.runbook_url()));
     if !state.incident.is_empty() {
         lines.push(format::field("Incident", &state.incident));

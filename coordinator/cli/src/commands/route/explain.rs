@@ -6,6 +6,7 @@ use vigilmon_proto::v1::picked_by::Picker;
 
 use super::show::scope_word;
 use crate::client::Client;
+use crate::commands::dependencies;
 use crate::commands::silence::Silences;
 use crate::failure::{Failure, exit};
 use crate::format;
@@ -64,6 +65,7 @@ fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
             lines.extend(because.map(|b| format!("    {}: {}", b.matcher, b.text)));
         }
     }
+    lines.extend(dependencies::routing_lines(answer));
     lines
 }
 
@@ -132,6 +134,8 @@ fn to_json(answer: &v1::ExplainResponse) -> Value {
     };
     json!({
         "monitor": answer.monitor,
+        "ancestors": answer.ancestors,
+        "down_ancestors": dependencies::ancestors_json(&answer.down_ancestors),
         "scopes": answer.explanations.iter().map(one).collect::<Value>(),
         "warnings": answer.warnings.iter().map(one).collect::<Value>(),
     })

@@ -15,10 +15,11 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, LATELY, Percent, Uptime};
 
 use super::WORDS;
+use super::causes::Causes;
 use super::order::SortKey;
 use super::query::{LabelFilter, OverviewQuery};
 use super::selection::{SelectedGroup, Selection, worst};
-use crate::api::Viewer;
+use crate::api::{Resources, Viewer};
 use crate::http::entity_tag;
 use crate::http::pages::format::{When, failing_since, measured, said, status_reason, vote};
 use crate::http::pages::history_bar::{HistoryBar, HistoryBars};
@@ -28,6 +29,7 @@ use crate::http::pages::{PageError, uptime};
 const TARGET_MAX: usize = 70;
 const REASON_MAX: usize = 120;
 const REGIONS_MAX: usize = 60;
+const CAUSE_MAX: usize = 30;
 const SELECT_LABEL_MAX: usize = 100;
 /// The limit of all texts of a row together. The tooltip of the votes gets what the others leave.
 const ROW_TEXT_MAX: usize = 440;
@@ -82,6 +84,10 @@ pub(super) struct Row {
     /// `silenced` or `maintenance`.
     pub(super) silence: Option<&'static str>,
     pub(super) certificate: Option<CertificateTag>,
+    /// The root cause of its failure, or the number of dependents that fail with it.
+    pub(super) dependency: Option<String>,
+    /// Whether it is indented below its root cause.
+    pub(super) is_nested: bool,
 }
 
 pub(super) struct Votes {
@@ -106,10 +112,12 @@ pub(super) async fn sections(
 ) -> Result<Vec<Section>, PageError> {
     let ids = &selection.selected.ids;
     let (views, bars) = tokio::join!(ctx.views(Some(ids)), HistoryBars::load(ctx, ids));
-    let mut rows = rows(ctx, query, ids, &views?, bars?);
+    let mut rows = rows(ctx, query, ids, &selection.causes, &views?, bars?);
     let mut take = |ids: &[MonitorId]| -> Vec<Row> {
         let found = ids.iter().filter_map(|id| rows.remove(id));
-        found.collect()
+        let mut found: Vec<Row> = found.collect();
+        indent(&mut found, &selection.causes);
+        found
     };
     let Some(key) = &query.group else {
         let rows = take(ids);
@@ -122,10 +130,22 @@ pub(super) async fn sections(
     Ok(selection.groups.iter().map(section).collect())
 }
 
+/// Indents the dependents that directly follow their root cause.
+fn indent(rows: &mut [Row], causes: &Causes) {
+    let mut head = None;
+    for row in rows {
+        row.is_nested = head.is_some() && causes.by_dependent.get(&row.id) == head.as_ref();
+        if !row.is_nested {
+            head = Some(row.id);
+        }
+    }
+}
+
 fn rows(
     ctx: &Viewer,
     query: &OverviewQuery,
     ids: &[MonitorId],
+    causes: &Causes,
     views: &HashMap<MonitorId, View>,
     mut bars: HistoryBars,
 ) -> HashMap<MonitorId, Row> {
@@ -149,7 +169,12 @@ fn rows(
         let short_name = shortened(spec.name.as_str(), SELECT_LABEL_MAX);
         let target = shortened(&spec.kind.target(), TARGET_MAX);
         let why = why(view, &name);
-        let used = spec.name.as_str().len() + short_name.len() + target.len() + why.len();
+        let dependency = dependency_tag(id, causes, &directory);
+        let used = spec.name.as_str().len()
+            + short_name.len()
+            + target.len()
+            + why.len()
+            + dependency.as_ref().map_or(0, String::len);
         let title_max = ROW_TEXT_MAX.saturating_sub(used).max(VOTES_TITLE_MIN);
         let row = Row {
             id,
@@ -165,6 +190,8 @@ fn rows(
             uptime: uptime::percentage(uptime.uptime()),
             observed: uptime.coverage().filter(|share| *share < Percent::ALL),
             why,
+            dependency,
+            is_nested: false,
             votes: Votes::new(view, &name, title_max),
             silence: silence_tag(monitor, &silences),
             certificate: certificate
@@ -175,6 +202,17 @@ fn rows(
     let all = monitors.iter().zip(uptimes);
     all.filter_map(|(monitor, uptime)| row(monitor, uptime))
         .collect()
+}
+
+fn dependency_tag(id: MonitorId, causes: &Causes, directory: &Resources) -> Option<String> {
+    if let Some(count) = causes.affected.get(&id) {
+        return Some(format!("{} affected", counted(*count, "dependent")));
+    }
+    let cause = directory.watched_name(*causes.by_dependent.get(&id)?)?;
+    Some(format!(
+        "depends on {}",
+        shortened(cause.as_str(), CAUSE_MAX)
+    ))
 }
 
 fn silence_tag(monitor: &Monitor, active: &[(&Silence, Time)]) -> Option<&'static str> {

@@ -11,6 +11,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{LATELY, Percent};
 
+use super::causes::Causes;
 use super::order::{Sort, SortKey};
 use super::query::{OverviewQuery, label};
 use super::{Counts, HEALTHY, rank};
@@ -19,12 +20,15 @@ use crate::http::pages::list::{PAGE, Selected, Window};
 
 /// The groups of a page share its rows, so each of them can show at least two.
 const GROUPS_PER_PAGE: usize = 20;
+/// Most dependents directly below their root cause. The rest must not push other outages off the page.
+const NESTED_MAX: usize = 10;
 
 /// The rows of a page.
 pub(super) struct Selection {
     pub(super) selected: Selected,
     /// Empty unless the view is grouped.
     pub(super) groups: Vec<SelectedGroup>,
+    pub(super) causes: Causes,
 }
 
 pub(super) struct SelectedGroup {
@@ -47,8 +51,10 @@ enum Value {
 
 struct Entry<'a> {
     listed: &'a CatalogEntry,
-    /// The position in the order of names.
+    /// The position in the order of names. A nested entry has the position of its root cause.
     position: usize,
+    /// The own position of an entry that is sorted with its root cause.
+    nested: Option<usize>,
     summary: StatusSummary,
     value: Option<Value>,
 }
@@ -56,6 +62,7 @@ struct Entry<'a> {
 impl Entry<'_> {
     fn compare(&self, other: &Self, sort: Sort) -> Ordering {
         sort.compare((self.value, self.position), (other.value, other.position))
+            .then(self.nested.cmp(&other.nested))
     }
 }
 
@@ -68,6 +75,7 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         entries.extend(statuses.get(&listed.id).map(|&summary| Entry {
             listed,
             position,
+            nested: None,
             summary,
             value: None,
         }));
@@ -85,6 +93,10 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         entries.retain(|entry| rank(&entry.summary) == status);
     }
     set_sort_values(ctx, query, &mut entries);
+    let causes = Causes::find(ctx);
+    if query.sort == Sort::default() && !causes.affected.is_empty() {
+        nest(&mut entries, &causes, query.group.as_deref());
+    }
     let (window, ids, groups) = match &query.group {
         Some(key) => {
             let (window, groups) = grouped(&entries, key, query);
@@ -104,7 +116,11 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         exist,
         window,
     };
-    Selection { selected, groups }
+    Selection {
+        selected,
+        groups,
+        causes,
+    }
 }
 
 fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>]) {
@@ -137,6 +153,37 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>
         SortKey::Certificate => from_readings(entries, |readings| {
             readings.certificate_expires_at.map(Value::Expiry)
         }),
+    }
+}
+
+/// Sorts failing dependents below their root cause, if it is listed in the same group. Those beyond
+/// [`NESTED_MAX`] come last in their state.
+fn nest(entries: &mut [Entry<'_>], causes: &Causes, group_key: Option<&str>) {
+    let mut roots = HashMap::new();
+    for entry in entries.iter() {
+        if causes.affected.contains_key(&entry.listed.id) {
+            roots.insert(
+                entry.listed.id,
+                (entry.listed, entry.value, entry.position, 0),
+            );
+        }
+    }
+    for entry in entries {
+        let cause = causes.by_dependent.get(&entry.listed.id);
+        let Some((root, value, position, count)) = cause.and_then(|id| roots.get_mut(id)) else {
+            continue;
+        };
+        let (own, of_root) = (&entry.listed.monitor.spec.labels, &root.monitor.spec.labels);
+        if group_key.is_some_and(|key| label(own, key) != label(of_root, key)) {
+            continue;
+        }
+        *count += 1;
+        entry.value = match *count <= NESTED_MAX {
+            true => *value,
+            false => Some(Value::State(rank(&entry.summary), Reverse(None))),
+        };
+        entry.nested = Some(entry.position);
+        entry.position = *position;
     }
 }
 

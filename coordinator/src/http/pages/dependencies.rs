@@ -1,0 +1,86 @@
+//! Dependencies on the pages of monitors, heartbeats and incidents.
+
+use std::sync::Arc;
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::Incident;
+use vigilmon_proto::v1;
+
+use super::incident::subject_path;
+use crate::api::dependency::{affected, down_ancestors, is_down};
+use crate::api::{self, Viewer, alphabetical};
+
+/// Most links in one list.
+const LINKS_MAX: usize = 20;
+
+/// Links to monitors and heartbeats. Those that are down come first.
+#[derive(Default)]
+pub(super) struct Links {
+    pub(super) shown: Vec<Link>,
+    /// How many are not shown.
+    pub(super) more: usize,
+}
+
+pub(super) struct Link {
+    pub(super) name: String,
+    pub(super) path: String,
+    pub(super) is_down: bool,
+}
+
+impl Links {
+    fn new(ctx: &Viewer, ids: &[MonitorId]) -> Self {
+        let down: Vec<bool> = ids.iter().map(|id| is_down(ctx, *id)).collect();
+        let directory = ctx.resources();
+        let link = |(id, is_down): (&MonitorId, bool)| {
+            Some(Link {
+                name: directory.watched_name(*id)?.to_string(),
+                path: subject_path(*id, &directory)?,
+                is_down,
+            })
+        };
+        let mut shown: Vec<Link> = ids.iter().zip(down).filter_map(link).collect();
+        shown.sort_by(|a, b| {
+            b.is_down
+                .cmp(&a.is_down)
+                .then_with(|| alphabetical(&a.name, &b.name))
+        });
+        let more = shown.len().saturating_sub(LINKS_MAX);
+        shown.truncate(LINKS_MAX);
+        Self { shown, more }
+    }
+}
+
+/// The parents of a monitor or heartbeat, and its direct and indirect dependents.
+#[derive(Default)]
+pub(super) struct Dependencies {
+    pub(super) parents: Links,
+    pub(super) dependents: Links,
+}
+
+impl Dependencies {
+    /// The caller must not hold the directory lock.
+    pub(super) fn of(ctx: &Viewer, id: MonitorId) -> Self {
+        let graph = Arc::clone(ctx.resources().dependencies());
+        Self {
+            parents: Links::new(ctx, graph.parents(id)),
+            dependents: Links::new(ctx, &graph.dependents(id)),
+        }
+    }
+}
+
+/// The outages above an incident, and the dependents that fail below it.
+#[derive(Default)]
+pub(super) struct RelatedOutages {
+    pub(super) ancestors: Vec<v1::AncestorIncident>,
+    pub(super) affected: Links,
+}
+
+impl RelatedOutages {
+    pub(super) async fn of(ctx: &Viewer, incident: &Incident) -> api::Result<Self> {
+        let ancestors = down_ancestors(ctx, incident).await?;
+        Ok(Self {
+            ancestors,
+            affected: Links::new(ctx, &affected(ctx, incident)),
+        })
+    }
+}
