@@ -19,6 +19,7 @@ pub mod difference;
 pub mod duration;
 pub mod exposition;
 pub mod fleet;
+pub mod form_data;
 pub mod heartbeat;
 pub mod id;
 pub mod identity;

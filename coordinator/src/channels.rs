@@ -32,8 +32,8 @@ const RECEIVERS_MAX: usize = 50;
 const SECRET_PREFIX: &str = "whsec_";
 /// How many bytes a signing secret may stand for, by the specification.
 const SECRET_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
-/// The line that makes mail possible.
-const MAIL_REMEDY: &str = "start it with \
+/// The fix for a coordinator without an SMTP server.
+pub(crate) const MAIL_REMEDY: &str = "start it with \
     VIGILMON_SMTP_URL=smtp://user:password@mail.example.org:587?tls=required and \
     VIGILMON_SMTP_FROM=vigilmon@example.org";
 

@@ -28,7 +28,7 @@ use serde_json::{Map, Value};
 use url::form_urlencoded;
 
 use super::{BODY_KEPT_MAX, Signal, is_rid};
-use crate::scalar;
+use crate::{form_data, scalar};
 
 /// What `status` and `state` may say. `running` is not among them: a service that says so is well,
 /// and a job that does has only begun.
@@ -217,7 +217,7 @@ impl Report {
                 report.take(&name, &value, true);
             }
         } else if content_type.starts_with("multipart/form-data") {
-            for (name, value) in parts(text) {
+            for (name, value) in form_data::parts(text) {
                 report.take(name, value, true);
             }
         }
@@ -382,19 +382,6 @@ fn is_form(text: &str) -> bool {
     };
     let mut pairs = text.split('&').filter(|pair| !pair.is_empty());
     pairs.all(|pair| is_name(pair.split_once('=').map_or(pair, |(name, _)| name)))
-}
-
-/// The fields of a form in parts, as `curl -F` sends them; files are none.
-fn parts(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    // The first line is the boundary.
-    let boundary = text.lines().next().unwrap_or_default().trim_end();
-    let is_boundary = boundary.len() > 2 && boundary.starts_with("--");
-    let parts = is_boundary.then(|| text.split(boundary));
-    parts.into_iter().flatten().filter_map(|part| {
-        let (head, value) = part.split_once("\r\n\r\n")?;
-        let name = head.split("; name=\"").nth(1)?.split('"').next()?;
-        (!head.contains("filename=")).then_some((name, value))
-    })
 }
 
 #[cfg(test)]

@@ -39,11 +39,16 @@ impl Password {
     /// It is too short or too long.
     pub fn parse(text: &str) -> Result<Self, InvalidPassword> {
         let password = Self::entered(text);
-        match password.0.chars().count() {
+        match password.length() {
             ..LENGTH_MIN => Err(InvalidPassword::TooShort),
             LENGTH_MIN..=LENGTH_MAX => Ok(password),
             _ => Err(InvalidPassword::TooLong),
         }
+    }
+
+    /// The number of Unicode characters.
+    pub(crate) fn length(&self) -> usize {
+        self.0.chars().count()
     }
 
     /// The input of the password hash.

@@ -51,15 +51,22 @@ impl Throttle {
         entry.has_account = has_account;
         // Setting the clock back must not extend the wait.
         entry.last_attempt = entry.last_attempt.min(now);
-        let wait = (entry.last_attempt + THROTTLED_INTERVAL).since(now);
-        let is_throttled = entry.failures >= FAILURES_MAX && !entry.refunded && !wait.is_zero();
-        if !is_throttled {
+        let wait = entry.wait(now);
+        if wait.is_none() {
             entry.failures = entry.failures.saturating_add(1);
             entry.last_attempt = now;
             entry.refunded = false;
         }
         self.insert(key, entry);
-        if is_throttled { Err(wait) } else { Ok(()) }
+        wait.map_or(Ok(()), Err)
+    }
+
+    /// How long an address is still throttled, if it is. This does not count as an attempt.
+    #[must_use]
+    pub fn wait(&self, address: &str, now: Time) -> Option<Duration> {
+        let entry = self.entries.get(&address_key(address))?;
+        // After the clock was set back, `admit` must run to correct the entry.
+        entry.wait(now).filter(|_| entry.last_attempt <= now)
     }
 
     /// Takes back one admitted attempt that was not a wrong guess. Earlier failures still count, or
@@ -109,6 +116,11 @@ impl Throttle {
 }
 
 impl Entry {
+    fn wait(&self, now: Time) -> Option<Duration> {
+        let wait = (self.last_attempt + THROTTLED_INTERVAL).since(now);
+        (self.failures >= FAILURES_MAX && !self.refunded && !wait.is_zero()).then_some(wait)
+    }
+
     fn is_stale(&self, now: Time) -> bool {
         now.since(self.last_attempt) >= FORGET_AFTER
     }
@@ -135,6 +147,8 @@ mod tests {
             assert_eq!(exhaust(&mut throttle, "a", has_account, T), 10);
             assert_eq!(throttle.admit("b", has_account, T), Ok(()));
             let early = T + MINUTE - SECOND;
+            assert_eq!(throttle.wait("a", early), Some(SECOND));
+            assert_eq!(throttle.wait("b", early), None);
             assert_eq!(throttle.admit("a", has_account, early), Err(SECOND));
             assert_eq!(exhaust(&mut throttle, "a", has_account, T + MINUTE), 1);
             let later = T + 120 * MINUTE;

@@ -1,10 +1,14 @@
 //! Status pages as users give them, and what is wrong with one.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use url::Url;
 
-use super::{Accent, Language, Logo, PageEntry, Slug, StatusPage};
+use super::{
+    Accent, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug, StatusPage,
+};
+use crate::duration;
 use crate::id::{MonitorId, ProjectId, StatusPageId};
 use crate::name::{Name, composed};
 use crate::problem::{Problem, Problems};
@@ -16,6 +20,7 @@ use crate::time::Time;
 pub const ENTRIES_MAX: usize = 200;
 /// Longest title, group and public name, in characters.
 const TEXT_MAX: usize = 100;
+const NOTIFY_AFTER_MAX: Duration = Duration::from_hours(24);
 /// What pages stand below, as a proxy may also call the whole coordinator.
 const PAGES: &str = "/status";
 
@@ -36,6 +41,12 @@ pub struct StatusPageDraft {
     pub language: String,
     /// Its own host name.
     pub host: String,
+    /// Whether visitors can subscribe to updates by email.
+    pub subscriptions: bool,
+    /// How long an outage must last before subscribers are notified.
+    pub notify_after: Option<Duration>,
+    /// The hash of its password.
+    pub password: Option<PasswordHash>,
 }
 
 /// An entry as it is written, `[GROUP/]NAME[=PUBLIC NAME]`, in its parts.
@@ -96,6 +107,11 @@ impl StatusPageDraft {
         let language = given(&self.language).map(str::parse::<Language>);
         let language = noted("language", language, "", &mut problems);
         let host = self.host(public_url.as_ref(), &mut problems);
+        let notify_after = self.notify_after.unwrap_or(NOTIFY_AFTER_DEFAULT);
+        if notify_after > NOTIFY_AFTER_MAX {
+            let message = format!("{} is too long", duration::format(notify_after));
+            problems.add("notify_after", message, "use a duration from 0s to 24h");
+        }
         let (Some(slug), Some(title)) = (slug, title) else {
             return Err(problems);
         };
@@ -108,6 +124,13 @@ impl StatusPageDraft {
             accent,
             language: language.unwrap_or_default(),
             host,
+            subscriptions: self.subscriptions,
+            // The store keeps milliseconds.
+            notify_after: Duration::new(
+                notify_after.as_secs(),
+                notify_after.subsec_millis() * 1_000_000,
+            ),
+            password: self.password.clone(),
             posted: 0,
             created_at: Time::EPOCH,
             version: 0,

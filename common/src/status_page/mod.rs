@@ -9,6 +9,8 @@
 //!
 //! This module decides what a page may be and how it stands as a whole. It does not say how it looks.
 
+use std::time::Duration;
+
 use url::Url;
 
 use crate::id::{MonitorId, ProjectId, StatusPageId};
@@ -18,16 +20,20 @@ mod draft;
 mod image;
 mod links;
 mod look;
+mod password;
 mod post;
 pub mod subscriber;
 
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};
 pub use look::{Accent, LOGO_MAX, Language, Logo, LogoKind};
+pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
 
 /// Longest name of a page.
 const SLUG_MAX: usize = 60;
+/// The default of [`StatusPage::notify_after`].
+pub const NOTIFY_AFTER_DEFAULT: Duration = Duration::from_mins(5);
 
 /// A status page as it is stored, without its posts.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -48,6 +54,12 @@ pub struct StatusPage {
     pub language: Language,
     /// A host name that shows this page and nothing else.
     pub host: Option<String>,
+    /// Whether visitors can subscribe to updates by email.
+    pub subscriptions: bool,
+    /// How long an outage must last before subscribers are notified.
+    pub notify_after: Duration,
+    /// The hash of the password that visitors must enter. `None` for a public page.
+    pub password: Option<PasswordHash>,
     /// The number of its newest post, also where that was taken back.
     pub posted: u64,
     /// When it was first saved.

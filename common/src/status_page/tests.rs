@@ -30,6 +30,26 @@ fn draft() -> StatusPageDraft {
 }
 
 #[test]
+fn notify_after_defaults_to_five_minutes_and_is_at_most_a_day() {
+    let checked = |seconds: Option<u64>| {
+        let notify_after = seconds.map(Duration::from_secs);
+        let page = check(&StatusPageDraft {
+            notify_after,
+            ..draft()
+        });
+        page.map(|page| page.notify_after.as_secs())
+    };
+    assert_eq!(checked(None), Ok(300));
+    assert_eq!(checked(Some(0)), Ok(0));
+    assert_eq!(checked(Some(86_400)), Ok(86_400));
+    assert!(
+        checked(Some(86_401))
+            .unwrap_err()
+            .contains("from 0s to 24h")
+    );
+}
+
+#[test]
 fn an_entry_has_a_group_and_a_public_name_of_its_own() {
     let read = |texts: &[&str]| {
         let monitors = texts.iter().map(|text| (*text).to_owned()).collect();
@@ -92,6 +112,7 @@ fn all_that_is_wrong_with_a_page_is_said_at_once() {
         language: "nl".to_owned(),
         host: "https://mon.example.com".to_owned(),
         monitors: vec!["db".to_owned()],
+        ..draft()
     });
     let error = error.unwrap_err();
     for said in [

@@ -39,6 +39,11 @@ function showStale(isStale) {
 // Rejects anything but a status page or our own 404 page, such as the error page of a proxy.
 async function load(url) {
   const response = await fetch(url, { cache: "no-cache", signal: AbortSignal.timeout(REQUEST_TIMEOUT) });
+  if (response.status === 401) {
+    // The session has ended, or the page has become private. Its URL now shows the password form.
+    location.replace(response.url.split("?")[0]);
+    throw new Error("password required");
+  }
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
   if (page.getElementById("not-found")) return null;
   const age = Date.parse(response.headers.get("date")) - Date.parse(page.querySelector("footer time")?.dateTime);

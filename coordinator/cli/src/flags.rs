@@ -209,6 +209,10 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
             .value_delimiter(',')
             .action(ArgAction::Append),
         ValueType::Count(_) => arg.value_parser(value_parser!(u32)),
+        // This flag always has a value, so the value may be a separate argument.
+        ValueType::Truth(_) if flag.value_name() == "on|off" => {
+            arg.value_parser(|text: &str| scalar::truth(text).map_err(|_| "use on or off"))
+        }
         ValueType::Truth(_) => arg
             .num_args(0..=1)
             .require_equals(true)

@@ -30,6 +30,7 @@ pub(crate) mod agent;
 pub(crate) mod demo;
 pub(crate) mod health;
 pub(crate) mod oidc;
+pub(crate) mod page_password;
 pub(crate) mod ping;
 pub(crate) mod session;
 pub(crate) mod status_page;

@@ -16,10 +16,11 @@ use vigilmon_common::references::Edit;
 use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
 use vigilmon_proto::convert::spec::moved_secrets;
-use vigilmon_proto::convert::{heartbeat, silence, status_page};
+use vigilmon_proto::convert::{heartbeat, silence};
 use vigilmon_proto::v1;
 
 use self::format::ChangeList;
+use super::status_page_draft::SubmittedPage;
 use super::warnings::add_warning;
 use super::{Admin, ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, error};
 use crate::engine::{Configuration, Plan, Wanted, WantedChannel, WantedRegion};
@@ -187,7 +188,13 @@ async fn planned(
     wire: Option<v1::Configuration>,
     prune: Option<v1::Prune>,
 ) -> Result<Planned> {
-    let wire = error::required(wire, "configuration")?;
+    let mut wire = error::required(wire, "configuration")?;
+    let mut pages = Vec::new();
+    for page in std::mem::take(&mut wire.status_pages) {
+        let stored = ctx.status_page(page.name.trim()).ok();
+        let stored = stored.as_ref().map(|stored| &stored.page);
+        pages.push(SubmittedPage::hash(ctx, page, stored).await?);
+    }
     let caller = ctx.clone();
     let work = tokio::task::spawn_blocking(move || {
         let ctx = caller;
@@ -199,7 +206,7 @@ async fn planned(
             made: Vec::new(),
             moved: BTreeMap::new(),
         };
-        let wanted = reading.wanted(wire, prune);
+        let wanted = reading.wanted(wire, pages, prune);
         let (problems, made, moved) = (reading.problems, reading.made, reading.moved);
         let plan = ctx.plan(&on, &wanted, problems, &|| {
             token::for_pings(ctx.secret_key()).1
@@ -234,7 +241,12 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    fn wanted(&mut self, wire: v1::Configuration, prune: Option<v1::Prune>) -> Wanted {
+    fn wanted(
+        &mut self,
+        wire: v1::Configuration,
+        pages: Vec<SubmittedPage>,
+        prune: Option<v1::Prune>,
+    ) -> Wanted {
         let regions = wire.regions.into_iter().map(|region| WantedRegion {
             name: region.id,
             display_name: region.display_name,
@@ -293,9 +305,11 @@ impl Reading<'_> {
                 .extend_below(&format!("heartbeats[{index}]"), below);
             wanted.heartbeats.push(draft);
         }
-        for (index, page) in wire.status_pages.into_iter().enumerate() {
+        for (index, page) in pages.into_iter().enumerate() {
             let mut below = Problems::none();
-            let draft = status_page::draft_from_wire(page, &mut below);
+            let mut stored = self.on.status_pages.values();
+            let stored = stored.find(|stored| stored.slug.as_str() == page.name());
+            let draft = page.into_draft(self.ctx, stored, &mut below);
             self.problems
                 .extend_below(&format!("status_pages[{index}]"), below);
             wanted.status_pages.push(draft);

@@ -14,6 +14,7 @@ use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::time::Time;
 
 use super::access::account::AccountAccess;
+use super::hasher::Hasher;
 use super::{Api, ApiError, Object, Result, not_found};
 use crate::account_mail::AccountMailer;
 use crate::engine::{Actor, Handle};
@@ -32,7 +33,7 @@ pub(crate) use resources::Resources;
 
 /// Creates contexts from credentials. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Gateway(Arc<Api>, Option<AccountMailer>);
+pub(crate) struct Gateway(Arc<Api>, Option<AccountMailer>, Hasher);
 
 impl Gateway {
     pub(crate) fn new(api: Api) -> Self {
@@ -41,7 +42,8 @@ impl Gateway {
                 .inspect_err(|error| tracing::error!(%error, "cannot send account emails"))
                 .ok()
         });
-        Self(Arc::new(api), mailer)
+        let hasher = Hasher::new(api.surroundings.http_connections);
+        Self(Arc::new(api), mailer, hasher)
     }
 
     /// Authenticates the bearer token in the `Authorization` header.
@@ -89,7 +91,16 @@ impl Gateway {
 
     /// The access for the account pages. Each call starts with new rate limits.
     pub(crate) fn new_account_access(&self, reserved_names: Arc<[ProjectName]>) -> AccountAccess {
-        AccountAccess::new(&self.0, self.mailer().cloned(), reserved_names)
+        AccountAccess::new(
+            &self.0,
+            self.mailer().cloned(),
+            self.2.clone(),
+            reserved_names,
+        )
+    }
+
+    pub(super) const fn hasher(&self) -> &Hasher {
+        &self.2
     }
 
     /// `None` if no SMTP server is configured.

@@ -3,10 +3,11 @@
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{self, Known, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_proto::convert::status_page::{
-    draft_from_wire, post_status, post_to_wire, status_page_to_wire, updated,
+    post_status, post_to_wire, status_page_to_wire, updated,
 };
 use vigilmon_proto::v1;
 
+use super::status_page_draft::SubmittedPage;
 use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page, trust};
 
 /// How often an update without an etag is attempted while others edit the same page.
@@ -42,7 +43,9 @@ pub(crate) async fn create(
     ctx: &Editor,
     request: v1::CreateStatusPageRequest,
 ) -> Result<v1::StatusPage> {
-    let created = ctx.save_status_page(new_draft(ctx, request)?, None).await?;
+    let created = ctx
+        .save_status_page(new_draft(ctx, request).await?, None)
+        .await?;
     Ok(to_wire(ctx, &created))
 }
 
@@ -52,7 +55,7 @@ pub(crate) async fn validate_create(
 ) -> Result<()> {
     let name = request.status_page.as_ref().map_or("", |it| &it.name);
     let taken = names::in_use(ctx, Object::StatusPage, name, "");
-    error::combine_problems(taken, new_draft(ctx, request))
+    error::combine_problems(taken, new_draft(ctx, request).await)
 }
 
 pub(crate) async fn update(
@@ -66,7 +69,8 @@ pub(crate) async fn update(
         // The fields outside the mask must still have the values that were read.
         let version = wanted.unwrap_or(stored.page.version);
         let over = Some((stored.page.id, Some(version)));
-        let saved = ctx.save_status_page(edited_draft(ctx, &stored.page, &request)?, over);
+        let draft = edited_draft(ctx, &stored.page, &request).await?;
+        let saved = ctx.save_status_page(draft, over);
         tries -= 1;
         match saved.await {
             Err(ApiError::Conflict { .. }) if wanted.is_none() && tries > 0 => {}
@@ -82,7 +86,7 @@ pub(crate) async fn validate_update(
     let stored = ctx.status_page(&request.r#ref)?;
     let name = request.status_page.as_ref().map_or("", |it| &it.name);
     let taken = names::in_use(ctx, Object::StatusPage, name, &request.r#ref);
-    error::combine_problems(taken, edited_draft(ctx, &stored.page, &request))
+    error::combine_problems(taken, edited_draft(ctx, &stored.page, &request).await)
 }
 
 pub(crate) async fn delete(
@@ -136,36 +140,31 @@ pub(crate) fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
     }
 }
 
-fn new_draft(ctx: &Viewer, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
-    draft(
-        ctx,
-        error::required(request.status_page, "status_page")?,
-        None,
-    )
+async fn new_draft(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
+    let wire = error::required(request.status_page, "status_page")?;
+    draft(ctx, wire, None).await
 }
 
-fn edited_draft(
-    ctx: &Viewer,
+async fn edited_draft(
+    ctx: &Editor,
     stored: &StatusPage,
     request: &v1::UpdateStatusPageRequest,
 ) -> Result<StatusPageDraft> {
     let given = error::required(request.status_page.as_ref(), "status_page")?;
     let mask = request.update_mask.clone().unwrap_or_default().paths;
-    draft(
-        ctx,
-        updated(&to_wire(ctx, stored), given, &mask)?,
-        Some(stored),
-    )
+    let wire = updated(&to_wire(ctx, stored), given, &mask)?;
+    draft(ctx, wire, Some(stored)).await
 }
 
 /// Converts and validates a status page.
-fn draft(
-    ctx: &Viewer,
+async fn draft(
+    ctx: &Editor,
     wire: v1::StatusPage,
     stored: Option<&StatusPage>,
 ) -> Result<StatusPageDraft> {
     let mut problems = Problems::none();
-    let draft = draft_from_wire(wire, &mut problems);
+    let submitted = SubmittedPage::hash(ctx, wire, stored).await?;
+    let draft = submitted.into_draft(ctx, stored, &mut problems);
     let directory = ctx.directory();
     let known = Known {
         watched: &|reference| directory.find_watched(reference),

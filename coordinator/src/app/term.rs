@@ -166,12 +166,15 @@ impl Term {
             places: Arc::new(Semaphore::new(PAGES_MAX)),
             stop: stop.clone(),
         });
+        let http_connections = Some(ConnectionBudget::of(descriptors::raise()).http);
         let site = Site {
             engine: engine.clone(),
             readiness: process.readiness.clone(),
             hosts: Arc::clone(&process.hosts),
-            status_pages: PublicPages::new(
-                engine.clone(),
+            status_pages: PublicPages::with_key(
+                engine.clone().into(),
+                key.clone(),
+                http_connections,
                 &self.link_base(),
                 Arc::clone(&process.hosts),
                 stop.clone(),
@@ -190,7 +193,7 @@ impl Term {
             surroundings: Surroundings {
                 smtp: smtp.clone(),
                 sign_up: process.options.sign_up,
-                http_connections: Some(ConnectionBudget::of(descriptors::raise()).http),
+                http_connections,
                 data: process
                     .options
                     .store

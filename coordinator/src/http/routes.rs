@@ -95,10 +95,13 @@ async fn check_api_host(
 
 impl Handler for Routes {
     fn answer(&self, mut request: Request, client: Client) -> BoxFuture<'static, Response> {
-        let own_host = self.status_pages.as_ref();
-        if let Some(mut page) = own_host.and_then(|pages| pages.at_own_host(&request)) {
-            page.extensions_mut().insert(GivesWay);
-            return Box::pin(std::future::ready(page));
+        let pages = self.status_pages.as_ref();
+        if let Some(domain) = pages.and_then(|pages| pages.custom_domain(&request)) {
+            return Box::pin(async move {
+                let mut page = domain.respond(request, client.address).await;
+                page.extensions_mut().insert(GivesWay);
+                page
+            });
         }
         if let Some(uri) = without_base(request.uri(), &self.base) {
             *request.uri_mut() = uri;

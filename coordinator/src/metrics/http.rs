@@ -19,6 +19,13 @@ pub struct HttpMetrics {
     pub sign_in_busy: Counter,
     /// Sign-up and password reset emails that exceeded the hourly total.
     pub sign_in_mail_limited: Counter,
+    page_password_by_reason: Family<EndLabel, Counter>,
+    /// Status page passwords that were not checked, because their client had too many failures.
+    pub page_password_throttled: Counter,
+    /// Status page passwords that were not checked, because the hashing queue was full.
+    pub page_password_busy: Counter,
+    /// Verified readers of private status pages that were evicted from the full cache.
+    pub page_password_evicted: Counter,
     /// Connections that have a place.
     pub connections: Gauge,
     /// How often the last place was taken: who connects then waits.
@@ -61,7 +68,17 @@ impl Default for HttpMetrics {
                 .get_or_create(&EndLabel { reason })
                 .clone()
         };
+        let page_password_by_reason = Family::<EndLabel, Counter>::default();
+        let page_password = |reason| {
+            page_password_by_reason
+                .get_or_create(&EndLabel { reason })
+                .clone()
+        };
         Self {
+            page_password_throttled: page_password("throttled"),
+            page_password_busy: page_password("busy"),
+            page_password_evicted: page_password("evicted"),
+            page_password_by_reason,
             sign_in_throttled: sign_in("throttled"),
             sign_in_busy: sign_in("busy"),
             sign_in_mail_limited: sign_in("mail_limit"),
@@ -100,6 +117,11 @@ impl HttpMetrics {
             "sign_in_limited",
             "Sign-in and account requests that exceeded a limit, by reason",
             self.sign_in_by_reason.clone(),
+        );
+        registry.register(
+            "status_page_password_limited",
+            "Password checks of private status pages that reached a limit, by reason",
+            self.page_password_by_reason.clone(),
         );
         registry.register(
             "http_connections",

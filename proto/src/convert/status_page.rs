@@ -4,11 +4,24 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{
-    Language, PageEntry, Post, PostStatus, StatusPage, StatusPageDraft,
+    Language, NOTIFY_AFTER_DEFAULT, PageEntry, Post, PostStatus, StatusPage, StatusPageDraft,
 };
 
-use super::timestamp;
+use super::spec::{MASK, optional_span};
+use super::{duration, timestamp};
 use crate::v1;
+
+impl v1::StatusPage {
+    /// Replaces unset subscription settings with their defaults, because an unset one keeps the stored
+    /// value. For callers that specify the complete settings.
+    #[must_use]
+    pub fn with_explicit_subscriptions(mut self) -> Self {
+        self.subscriptions.get_or_insert_default();
+        self.notify_after
+            .get_or_insert(duration(NOTIFY_AFTER_DEFAULT));
+        self
+    }
+}
 
 /// Applies an update with a field mask to a stored status page.
 ///
@@ -20,17 +33,33 @@ pub fn updated(
     mask: &[String],
 ) -> Result<v1::StatusPage, Problems> {
     const FIELDS: &[&str] = &[
-        "name", "title", "monitors", "logo", "accent", "language", "host",
+        "name",
+        "title",
+        "monitors",
+        "logo",
+        "accent",
+        "language",
+        "host",
+        "password",
+        "subscriptions",
+        "notify_after",
     ];
-    super::mask::merge_flat(
+    let mut merged = super::mask::merge_flat(
         ("vigilmon.v1.StatusPage", FIELDS),
         stored,
         (&given.name, given),
         mask,
-    )
+    )?;
+    if !mask.is_empty() {
+        // A field that is unset now was named in the mask, which resets it.
+        merged = merged.with_explicit_subscriptions();
+        merged.password.get_or_insert_default();
+    }
+    Ok(merged)
 }
 
-/// The draft that came. What has no form in a draft is noted.
+/// Converts a page to a draft, and adds values that cannot be converted to `problems`. The caller must
+/// hash the password and set it in the draft.
 #[must_use]
 pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusPageDraft {
     let language = match v1::Language::try_from(wire.language) {
@@ -50,6 +79,9 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
         accent: wire.accent,
         language: language.to_owned(),
         host: wire.host,
+        subscriptions: wire.subscriptions.unwrap_or_default(),
+        notify_after: optional_span("notify_after", wire.notify_after.as_ref(), problems),
+        password: None,
     }
 }
 
@@ -80,6 +112,9 @@ pub fn status_page_to_wire(
             .map_or_else(String::new, |accent| accent.to_string()),
         language: v1::Language::from(page.language).into(),
         host: page.host.clone().unwrap_or_default(),
+        subscriptions: Some(page.subscriptions),
+        notify_after: Some(duration(page.notify_after)),
+        password: Some(page.password.as_ref().map_or("", |_| MASK).to_owned()),
         create_time: Some(timestamp(page.created_at)),
         url: String::new(),
         posts: Vec::new(),

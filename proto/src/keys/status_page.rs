@@ -2,7 +2,7 @@
 
 use crate::v1;
 
-use super::ValueType::{Image, Name, Names, Text, Word};
+use super::ValueType::{Duration, Image, Name, Names, Secret, Text, Truth, Word};
 use super::{Table, Words, key};
 
 macro_rules! page {
@@ -33,6 +33,17 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             .flag("--language <CODE>"),
         key("host", Text(page!(host)), "Custom domain that serves only this page")
             .flag("--host <NAME>"),
+        key("password", Secret(page!(password)),
+            "Password that visitors must enter; if omitted, the stored one is kept, and '' removes it")
+            .flag_with_help("--password <PASSWORD>", "Password that visitors must enter; accepts @FILE or env:NAME")
+            .allow_hyphen(),
+        key("subscriptions", Truth(page!(subscriptions)), "Let visitors subscribe to updates by email; requires SMTP")
+            .default_text("off")
+            .flag("--subscriptions <on|off>"),
+        key("notify_after", Duration(page!(notify_after)),
+            "How long an outage must last before subscribers are notified, from 0s to 24h")
+            .default(|_| "5m")
+            .flag("--notify-after <DURATION>"),
     ],
     one_of: None,
 };

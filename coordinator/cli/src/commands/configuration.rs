@@ -201,6 +201,16 @@ pub(crate) async fn export(
              coordinator, use `vigilmon export --show-secrets`",
         );
     }
+    if whole
+        .status_pages
+        .iter()
+        .any(|page| !page.password().is_empty())
+    {
+        output::note(
+            "note: status page passwords cannot be exported; to apply this to another \
+             coordinator, replace each `password: keep` with the password",
+        );
+    }
     if args.show_secrets && !whole.heartbeats.is_empty() {
         output::note("note: ping URLs are not exported; another coordinator generates new ones");
     }

@@ -19,7 +19,7 @@ mod subscribers;
 /// What is done with status pages.
 #[derive(Debug, Subcommand)]
 pub(crate) enum StatusPageCommand {
-    /// Add a public status page and print its URL
+    /// Add a status page and print its URL
     #[command(after_help = "Examples:\n  \
         vigilmon status-page add acme --title Acme --monitors api,shop\n  \
         vigilmon status-page add cloud --title 'Acme Cloud' \\\n    \
@@ -145,7 +145,11 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let made = made.into_inner();
     done(format, &made.url, &show::to_json(&made));
     if format == Format::Table {
-        output::note(&format!("added {}: the page is public", made.name));
+        output::note(&format!(
+            "added {}: the page is {}",
+            made.name,
+            show::access(&made)
+        ));
     }
     args.flags.warn_of_empty_values();
     Ok(exit::DONE)

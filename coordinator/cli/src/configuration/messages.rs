@@ -74,6 +74,7 @@ impl Messages {
         }
         for node in items(root.get("status_pages")) {
             let (name, page) = self.object("status_pages", node, &STATUS_PAGE, problems);
+            let page = page.with_explicit_subscriptions();
             self.wire.status_pages.push(v1::StatusPage { name, ..page });
         }
         for node in items(root.get("silences")) {

@@ -11,14 +11,13 @@ use vigilmon_common::sign_in::mail_limit::MailLimit;
 use vigilmon_common::sign_in::throttle::Throttle;
 use vigilmon_common::time::Time;
 
-use self::hasher::Hasher;
 use crate::account_mail::AccountMailer;
 use crate::api::Api;
+use crate::api::hasher::Hasher;
 use crate::engine::Handle;
 use crate::metrics::HttpMetrics;
 use crate::secret::SecretKey;
 
-mod hasher;
 mod links;
 mod rejection;
 mod settings;
@@ -60,6 +59,7 @@ impl AccountAccess {
     pub(in crate::api) fn new(
         api: &Api,
         mailer: Option<AccountMailer>,
+        hasher: Hasher,
         reserved_names: Arc<[ProjectName]>,
     ) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl AccountAccess {
             mailer,
             sign_up: api.surroundings.sign_up,
             reserved_names,
-            hasher: Hasher::new(api.surroundings.http_connections),
+            hasher,
             limits: Arc::default(),
         }
     }

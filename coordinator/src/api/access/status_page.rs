@@ -7,8 +7,10 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::uptime::Daily;
 use vigilmon_runtime::clock::SharedClock;
 
+use super::page_password::PagePasswordAccess;
 use crate::engine::{Handle, Key};
 pub(crate) use crate::engine::{PublicPage, Standing};
+use crate::secret::SecretKey;
 
 access! {
     /// Reads status pages, and the status and uptime of only the monitors and heartbeats on them.
@@ -18,6 +20,15 @@ access! {
 impl StatusPageAccess {
     delegate! {
         pub(crate) fn clock() -> &SharedClock;
+    }
+
+    /// The access for the password check of private pages. Each call starts with new rate limits.
+    pub(crate) fn new_password_access(
+        &self,
+        key: SecretKey,
+        http_connections: Option<usize>,
+    ) -> PagePasswordAccess {
+        PagePasswordAccess::new(self.engine().clone(), key, http_connections)
     }
 
     /// Finds a page of any project by ID or slug.

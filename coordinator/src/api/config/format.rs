@@ -212,6 +212,15 @@ impl ChangeList {
             Field::new("accent", wire.accent.clone()),
             Field::new("language", page.language.as_str()),
             Field::new("host", wire.host.clone()),
+            match &page.password {
+                Some(hash) => Field::secret("password", hash.expose(), HIDDEN),
+                None => Field::new("password", ""),
+            },
+            Field::new(
+                "subscriptions",
+                if page.subscriptions { "on" } else { "off" },
+            ),
+            Field::new("notify_after", duration::format(page.notify_after)),
         ]
     }
 

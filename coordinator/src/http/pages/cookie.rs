@@ -47,7 +47,7 @@ pub(super) fn get<'a>(
     )
 }
 
-pub(super) fn values(headers: &HeaderMap, name: String) -> impl Iterator<Item = &str> {
+pub(in crate::http) fn values(headers: &HeaderMap, name: String) -> impl Iterator<Item = &str> {
     let lines = headers.get_all(COOKIE).into_iter();
     let pairs = lines
         .filter_map(|line| line.to_str().ok())

@@ -23,10 +23,12 @@ use crate::api::Resources;
 mod cases;
 mod given;
 mod layout;
+mod password;
 mod untouched;
 
 pub(super) use given::{Given, Sent};
 pub(super) use layout::{ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, Values, look};
+use password::PasswordInput;
 
 /// The group of the keys that a layout does not name.
 const MORE: &str = "Advanced";
@@ -122,6 +124,7 @@ enum Input {
     Image(String),
     /// A text, beside which a script shows a colour picker.
     Colour(String),
+    Password(PasswordInput),
     One(Vec<Choice>),
     Several(Vec<Choice>),
     Cases(Vec<Choice>),
@@ -436,6 +439,9 @@ impl<M: Default + 'static> Form<M> {
         match Way::of(leaf.key, look) {
             Way::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
             Way::Line if values == Values::Colour => Input::Colour(line()),
+            Way::Line if values == Values::Password => {
+                Input::Password(PasswordInput::of(given, path))
+            }
             Way::Line => Input::Line(line(), suggestions(values)),
             Way::Area => Input::Area(line()),
             Way::Lines if values == Values::Watched => {

@@ -51,7 +51,7 @@ mod bulk;
 mod channels;
 mod check;
 mod code_spans;
-mod cookie;
+pub(super) mod cookie;
 mod dependencies;
 mod favicon;
 mod fields;

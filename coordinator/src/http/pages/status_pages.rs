@@ -27,6 +27,7 @@ struct Row {
     url: String,
     status: &'static str,
     has_open_notice: bool,
+    is_private: bool,
     /// How much it shows, and how much of that is down.
     entries: String,
 }
@@ -43,6 +44,7 @@ impl Row {
             url: page.url(ctx.public_url()),
             status: PublicStatus::of_all(&statuses, has_open_notice).as_str(),
             has_open_notice,
+            is_private: page.password.is_some(),
             entries: entries(&statuses),
         }
     }

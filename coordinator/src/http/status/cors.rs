@@ -1,4 +1,4 @@
-//! Lets any website read the summary, feed and badges of a status page.
+//! Lets any website read the summary, feed and badges of a public status page.
 //!
 //! Errors are included, so that a script can distinguish a deleted page from a network failure.
 
@@ -23,9 +23,14 @@ const PREFLIGHT_HEADERS: [(HeaderName, &str); 3] = [
     (ACCESS_CONTROL_MAX_AGE, "86400"),
 ];
 
+/// Whether a path below a page is its summary, its feed or a badge.
+pub(super) fn is_machine_readable(path: &str) -> bool {
+    matches!(path, "summary.json" | "feed.atom") || path.starts_with("badge/")
+}
+
 /// Answers a preflight request, or adds the CORS headers to the response. `path` is relative to the page.
 pub(super) fn apply(method: &Method, path: &str, respond: impl FnOnce() -> Response) -> Response {
-    if !matches!(path, "summary.json" | "feed.atom") && !path.starts_with("badge/") {
+    if !is_machine_readable(path) {
         return respond();
     }
     match *method {

@@ -9,6 +9,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use tokio::sync::{OwnedSemaphorePermit, watch};
+use vigilmon_common::status_page::PasswordHash;
 
 use super::{PublicPages, parameter};
 use crate::api::access::status_page::PublicPage;
@@ -25,6 +26,8 @@ struct Reader {
     page: String,
     /// The mark of what it shows.
     known: String,
+    /// The page's password when the stream was opened. The stream ends when it changes.
+    password: Option<PasswordHash>,
     changes: watch::Receiver<u64>,
     _place: OwnedSemaphorePermit,
 }
@@ -38,6 +41,7 @@ pub(super) fn stream(pages: &PublicPages, one: &Arc<PublicPage>, uri: &Uri) -> R
     let reader = Reader {
         known: parameter(uri, "since").unwrap_or_default(),
         page: one.page.id.to_string(),
+        password: one.page.password.clone(),
         changes: pages.0.access.changes(one),
         pages: pages.clone(),
         _place: place,
@@ -53,6 +57,12 @@ async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)>
         loop {
             reader.changes.mark_unchanged();
             let one = reader.pages.0.access.find(&reader.page);
+            if one
+                .as_ref()
+                .is_some_and(|one| one.page.password != reader.password)
+            {
+                return None;
+            }
             // That a page is gone is news too: who asks for it hears so.
             let mark = one.map(|one| reader.pages.current(&one).mark.clone());
             let mark = mark.unwrap_or_else(|| "gone".to_owned());

@@ -1,4 +1,5 @@
-//! Public status pages with their JSON summary, feed and badges. They need no sign-in, cookie or script.
+//! Routes the requests for status pages and their JSON summary, feed and badges. None of them needs a
+//! script, and only a private page needs a password.
 //!
 //! | path                                | what                                             |
 //! |-------------------------------------|--------------------------------------------------|
@@ -9,18 +10,12 @@
 //! | `…/live`                            | tells an open page that it changed               |
 //!
 //! A page with a host name of its own is the same at `/` there, and nothing else is.
-//!
-//! A page is rendered when something on it changed, at most a minute late for what time alone changes, and
-//! served from memory: an outage brings everybody at once. The engine's counter of changes grows with each
-//! group of results, so it only says when to look again ([`PublicPages::current`]).
 
-use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Path, Request, State};
+use axum::extract::{ConnectInfo, Path, Request, State};
 use axum::http::header::{
     ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, VARY,
     X_CONTENT_TYPE_OPTIONS,
@@ -28,35 +23,37 @@ use axum::http::header::{
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use percent_encoding::percent_decode_str;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::duration;
-use vigilmon_common::id::StatusPageId;
-use vigilmon_common::name::composed;
 use vigilmon_common::uptime::DAY;
 use vigilmon_runtime::random;
 
+use self::cache::Cache;
 use self::document::Document;
 use self::page::not_found;
-use self::texts::Texts;
-use self::view::{DAYS, View};
-use super::{Hosts, alive, forwarded_host, forwarded_hosts, host_of, named_host};
-use crate::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
+use self::password::PasswordGate;
+use self::view::DAYS;
+use self::visit::{Place, Visit};
+use super::{Hosts, Peer, alive, forwarded_host, forwarded_hosts, host_of, named_host};
+use crate::api::access::status_page::{PublicPage, StatusPageAccess};
+use crate::secret::SecretKey;
 
 mod badge;
+mod cache;
 mod cors;
 mod document;
 mod feed;
 mod live;
 mod page;
+mod password;
+mod simple_page;
 mod texts;
 mod view;
+mod visit;
 
 /// What paths of pages begin with, save at hosts of their own.
 pub(super) const BELOW: &str = "/status/";
-/// What time alone changes, such as the uptime of a day, is shown at most so late.
-const FRESH: Duration = Duration::from_secs(60);
 /// Readers of all pages that are told of changes at once; further ones ask by themselves.
 const STREAMS_MAX: usize = 256;
 
@@ -69,41 +66,40 @@ struct Inner {
     public_url: String,
     /// Those of the dashboard.
     hosts: Arc<Hosts>,
-    rendered: Mutex<HashMap<StatusPageId, Arc<Rendered>>>,
-    /// Tells marks of this run of the process from those of others.
-    boot: u64,
-    marks: AtomicU64,
+    cache: Cache,
+    gate: PasswordGate,
     streams: Arc<Semaphore>,
     stop: CancellationToken,
 }
 
-/// A page as it was when something on it changed last.
-struct Rendered {
-    one: Arc<PublicPage>,
-    standing: Vec<Option<Standing>>,
-    mark: String,
-    view: View,
-    /// When it was made, by the monotonic clock.
-    at: Duration,
-    /// The engine's counter when it was last found to be as it is.
-    seen: AtomicU64,
-    /// Below the path of the dashboard, and at a host of its own.
-    html: [OnceLock<Option<Document>>; 2],
-    summary: OnceLock<Option<Document>>,
-    feed: OnceLock<Option<Document>>,
+/// The custom domain that a request is for.
+pub(super) struct CustomDomain {
+    pages: PublicPages,
+    public: Arc<PublicPage>,
+    /// Whether a reverse proxy reported the domain, instead of passing it in `Host`.
+    is_forwarded: bool,
 }
 
-/// Where a page is seen.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Place {
-    /// At `/status/SLUG`.
-    Below,
-    /// At `/` of a host of its own.
-    OwnHost,
+impl CustomDomain {
+    pub(super) async fn respond(self, request: Request, client: IpAddr) -> Response {
+        let path = request.uri().path().trim_start_matches('/');
+        let visit = Visit::new(self.public, Place::OwnHost, path, client);
+        let mut response = match visit.path == "health/live" {
+            true => alive().into_response(),
+            false => self.pages.respond(visit, request).await,
+        };
+        if self.is_forwarded {
+            // A shared cache must not serve this response for the dashboard's URL.
+            let headers = HeaderValue::from_static(forwarded_host::HEADERS);
+            response.headers_mut().append(VARY, headers);
+        }
+        response
+    }
 }
 
 impl PublicPages {
-    /// The pages of an engine, which people reach below this URL.
+    /// The pages of an engine, served below `public_url`. Sessions of private pages are signed with a
+    /// temporary key, so they end with the process.
     #[must_use]
     pub fn new(
         engine: impl Into<StatusPageAccess>,
@@ -111,39 +107,43 @@ impl PublicPages {
         hosts: Arc<Hosts>,
         stop: CancellationToken,
     ) -> Self {
-        let access = engine.into();
+        let key = SecretKey::from_bytes(&random::bytes());
+        Self::with_key(engine.into(), key, None, public_url, hosts, stop)
+    }
+
+    /// Like [`Self::new`], with the key that signs sessions and the HTTP server's connection limit.
+    pub(crate) fn with_key(
+        access: StatusPageAccess,
+        key: SecretKey,
+        http_connections: Option<usize>,
+        public_url: &str,
+        hosts: Arc<Hosts>,
+        stop: CancellationToken,
+    ) -> Self {
+        let passwords = access.new_password_access(key, http_connections);
         Self(Arc::new(Inner {
             access,
             public_url: public_url.to_owned(),
             hosts,
-            rendered: Mutex::default(),
-            boot: random::number(),
-            marks: AtomicU64::new(0),
+            cache: Cache::new(),
+            gate: PasswordGate::new(passwords, public_url),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
             stop,
         }))
     }
 
-    /// Responds to any request for the custom domain of a page, whether the domain is in `Host` or was
-    /// reported by a reverse proxy. Returns `None` for other requests.
-    pub(super) fn at_own_host<B>(&self, request: &Request<B>) -> Option<Response> {
+    /// The custom domain in a request's `Host` header, or the one that a reverse proxy reported.
+    pub(super) fn custom_domain<B>(&self, request: &Request<B>) -> Option<CustomDomain> {
         let direct = named_host(request).and_then(|host| self.page_of_host(host));
         let is_forwarded = direct.is_none();
-        let one = direct.or_else(|| {
+        let public = direct.or_else(|| {
             forwarded_hosts(request.headers()).find_map(|host| self.page_of_host(host))
         })?;
-        let mut response = match request.uri().path().trim_start_matches('/') {
-            "health/live" => alive().into_response(),
-            path => cors::apply(request.method(), path, || {
-                self.answer(&one, Place::OwnHost, path, request)
-            }),
-        };
-        if is_forwarded {
-            // A shared cache must not serve this response for the dashboard's URL.
-            let headers = HeaderValue::from_static(forwarded_host::HEADERS);
-            response.headers_mut().append(VARY, headers);
-        }
-        Some(response)
+        Some(CustomDomain {
+            pages: self.clone(),
+            public,
+            is_forwarded,
+        })
     }
 
     fn page_of_host(&self, host: &str) -> Option<Arc<PublicPage>> {
@@ -154,59 +154,39 @@ impl PublicPages {
         self.0.access.find_by_host(host_of(host))
     }
 
-    /// The page as it stands now.
-    fn current(&self, one: &Arc<PublicPage>) -> Arc<Rendered> {
-        let inner = &self.0;
-        let change = *inner.access.changes(one).borrow();
-        let now = inner.access.clock().monotonic();
-        let id = one.page.id;
-        let mut all = inner
-            .rendered
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, one));
-        let is_fresh = |last: &&Arc<Rendered>| now.saturating_sub(last.at) < FRESH;
-        if let Some(last) = last.filter(is_fresh)
-            && last.seen.load(Ordering::Relaxed) == change
-        {
-            return Arc::clone(last);
-        }
-        let standing = inner.access.standing(one);
-        let last = last.filter(|last| last.standing == standing);
-        if let Some(last) = last.filter(is_fresh) {
-            last.seen.store(change, Ordering::Relaxed);
-            return Arc::clone(last);
-        }
-        let mark = match last {
-            Some(last) => last.mark.clone(),
-            None => {
-                let number = inner.marks.fetch_add(1, Ordering::Relaxed);
-                format!("{:x}-{number}", inner.boot)
-            }
+    /// Handles every request for a page or for a path below it.
+    async fn respond(&self, visit: Visit, request: Request) -> Response {
+        let is_private = visit.is_private();
+        let is_post = request.method() == Method::POST;
+        // These paths are served without the password.
+        let mut response = match visit.path.as_str() {
+            "" if is_private && is_post => self.0.gate.sign_in(&visit, request).await,
+            _ => self.respond_protected(visit, request).await,
         };
-        let rendered = Arc::new(Rendered {
-            view: View::of(one, &standing, &inner.access),
-            one: Arc::clone(one),
-            standing,
-            mark,
-            at: now,
-            seen: AtomicU64::new(change),
-            html: [OnceLock::new(), OnceLock::new()],
-            summary: OnceLock::new(),
-            feed: OnceLock::new(),
-        });
-        all.retain(|id, _| inner.access.exists(*id));
-        all.insert(id, Arc::clone(&rendered));
-        rendered
+        if is_private {
+            let private = HeaderValue::from_static("private");
+            response.headers_mut().insert(CACHE_CONTROL, private);
+        }
+        response
     }
 
-    fn answer<B>(
-        &self,
-        one: &Arc<PublicPage>,
-        place: Place,
-        path: &str,
-        request: &Request<B>,
-    ) -> Response {
+    /// Handles the paths that require the password if the page has one.
+    async fn respond_protected(&self, mut visit: Visit, request: Request) -> Response {
+        if visit.is_locked {
+            let headers = request.headers();
+            if let Some(rejection) = self.0.gate.reject(&visit, headers).await {
+                return rejection;
+            }
+            visit.is_locked = false;
+        }
+        match visit.path.as_str() {
+            _ if visit.is_private() => self.document(&visit, &request),
+            path => cors::apply(request.method(), path, || self.document(&visit, &request)),
+        }
+    }
+
+    fn document(&self, visit: &Visit, request: &Request) -> Response {
+        let (one, path) = (&visit.public, visit.path.as_str());
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
             let allowed = [(ALLOW, "GET, HEAD")];
             return (StatusCode::METHOD_NOT_ALLOWED, allowed).into_response();
@@ -215,7 +195,7 @@ impl PublicPages {
         let now = || self.current(one);
         let send = |document: Option<&Document>| document.map(|document| document.answer(asked));
         let found = match path {
-            "" => send(now().html(place)),
+            "" => send(now().html(visit.place)),
             "summary.json" => send(now().summary()),
             "feed.atom" => send(now().feed(&self.0.public_url)),
             "logo" => logo(one),
@@ -230,48 +210,7 @@ impl PublicPages {
                 })
             }
         };
-        found.unwrap_or_else(|| {
-            let up = "../".repeat(path.matches('/').count());
-            let back = match place {
-                Place::Below => format!("{up}../{}", one.page.slug),
-                Place::OwnHost => format!("{up}./"),
-            };
-            not_found(Some((&one.page, &back)))
-        })
-    }
-}
-
-impl Rendered {
-    fn html(&self, place: Place) -> Option<&Document> {
-        let below = match place {
-            Place::Below => format!("{}/", self.one.page.slug),
-            Place::OwnHost => String::new(),
-        };
-        let render = || page::page(&self.one, &self.view, &below, &self.mark);
-        self.html[place as usize].get_or_init(render).as_ref()
-    }
-
-    fn summary(&self) -> Option<&Document> {
-        let render = || feed::summary(&self.one, &self.view);
-        self.summary.get_or_init(render).as_ref()
-    }
-
-    fn feed(&self, public_url: &str) -> Option<&Document> {
-        let render = || feed::feed(&self.one, &self.view, &self.one.page.url(public_url));
-        self.feed.get_or_init(render).as_ref()
-    }
-
-    /// The badge of the first entry with this percent-encoded name, in `group` if one is specified. It
-    /// shows the state, or the uptime over `days`.
-    fn badge(&self, name: &str, group: Option<&str>, days: Option<usize>) -> Option<Document> {
-        let name = percent_decode_str(name).decode_utf8().ok()?;
-        let name = composed(name.trim());
-        let group = group.map(|group| composed(group.trim()));
-        let entry = self.view.entries.iter().find(|entry| {
-            entry.name == name && group.as_ref().is_none_or(|group| entry.group == *group)
-        })?;
-        let uptime = days.map(|days| entry.daily.uptime(days));
-        badge::badge(entry, Texts::of(self.one.page.language), uptime)
+        found.unwrap_or_else(|| not_found(Some((&one.page, &visit.page_link()))))
     }
 }
 
@@ -307,11 +246,13 @@ pub(super) fn router(pages: PublicPages) -> Router {
 async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     let path = request.uri().path().trim_start_matches(BELOW);
     let (slug, path) = path.split_once('/').unwrap_or((path, ""));
-    let found = pages.0.access.find(slug);
-    cors::apply(request.method(), path, || match found {
-        Some(one) => pages.answer(&one, Place::Below, path, &request),
-        None => not_found(None),
-    })
+    let Some(public) = pages.0.access.find(slug) else {
+        return cors::apply(request.method(), path, || not_found(None));
+    };
+    let peer = request.extensions().get::<ConnectInfo<Peer>>();
+    let client = peer.map_or(Ipv4Addr::UNSPECIFIED.into(), |ConnectInfo(Peer(ip))| *ip);
+    let visit = Visit::new(public, Place::Below, path, client);
+    pages.respond(visit, request).await
 }
 
 /// Relative, so that it holds below every base.

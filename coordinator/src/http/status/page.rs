@@ -229,14 +229,14 @@ fn which(view: &View) -> String {
     names[..names.len().min(NAMED_MAX)].join(", ") + more
 }
 
-fn style(page: &StatusPage) -> String {
+pub(super) fn style(page: &StatusPage) -> String {
     let accent = page
         .accent
         .map(|accent| format!(":root{{--accent:{accent}}}"));
     format!("{STYLE}{}", accent.unwrap_or_default())
 }
 
-fn hash(text: &str) -> String {
+pub(super) fn hash(text: &str) -> String {
     format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)))
 }
 

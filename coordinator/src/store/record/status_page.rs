@@ -1,8 +1,12 @@
 //! Status pages and their posts as records.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use vigilmon_common::id::{MonitorId, StatusPageId};
-use vigilmon_common::status_page::{Accent, Logo, PageEntry, Post, PostStatus, Slug, StatusPage};
+use vigilmon_common::status_page::{
+    Accent, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Post, PostStatus, Slug, StatusPage,
+};
 
 use super::pb::status_page::Entry;
 use super::{Invalid, Stored, id, pb, project, raw, time, unframe, word};
@@ -33,6 +37,9 @@ impl Stored for StatusPage {
             created_ms: self.created_at.as_millis(),
             version: self.version,
             posted: self.posted,
+            subscriptions: self.subscriptions,
+            notify_after_ms: u64::try_from(self.notify_after.as_millis()).ok(),
+            password_hash: self.password.as_ref().map(|hash| hash.expose().to_owned()),
         }
     }
 
@@ -68,6 +75,11 @@ impl Stored for StatusPage {
             created_at: time(m.created_ms),
             version: m.version,
             posted: m.posted,
+            subscriptions: m.subscriptions,
+            notify_after: m
+                .notify_after_ms
+                .map_or(NOTIFY_AFTER_DEFAULT, Duration::from_millis),
+            password: m.password_hash.map(PasswordHash::new),
         })
     }
 }

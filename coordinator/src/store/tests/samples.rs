@@ -28,7 +28,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::silence::{Schedule, Silence, Window};
 use vigilmon_common::status_page::{
-    Accent, Language, Logo, PageEntry, Post, PostStatus, Slug, StatusPage,
+    Accent, Language, Logo, PageEntry, PasswordHash, Post, PostStatus, Slug, StatusPage,
 };
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::{DegradedWarning, Warned};
@@ -514,6 +514,9 @@ pub(super) fn status_page(n: u64) -> StatusPage {
         accent: Some(Accent::parse("#003366").unwrap()),
         language: Language::German,
         host: Some("status.example.com".to_owned()),
+        subscriptions: true,
+        notify_after: Duration::ZERO,
+        password: Some(PasswordHash::new("$argon2id$page".to_owned())),
         posted: 7,
         created_at: DAY_START,
         version: 3,

@@ -22,6 +22,14 @@ pub(super) fn row(page: &v1::StatusPage) -> [String; 4] {
     ]
 }
 
+pub(super) fn access(page: &v1::StatusPage) -> &'static str {
+    if page.password().is_empty() {
+        "public"
+    } else {
+        "private (password protected)"
+    }
+}
+
 /// What `status-page show` prints. Entries read as `--monitors` takes them.
 pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     let mut lines = format::wrapped(&format!("{}: ", page.name), &page.title);
@@ -29,6 +37,7 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
         lines.extend(format::wrapped_field(label, value));
     };
     say("URL", &page.url);
+    say("Access", access(page));
     if page.monitors.is_empty() {
         say("Entries", "none");
     }
@@ -45,9 +54,16 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     if !page.accent.is_empty() {
         say("Accent color", &page.accent);
     }
-    say("Language", &language(page));
+    say("Language", &setting(page, "language"));
     if !page.host.is_empty() {
         say("Custom domain", &page.host);
+    }
+    say(
+        "Subscriptions",
+        if page.subscriptions() { "on" } else { "off" },
+    );
+    if page.subscriptions() {
+        say("Notify after", &setting(page, "notify_after"));
     }
     if page.posts.is_empty() {
         say("Posts", "none");
@@ -77,8 +93,11 @@ pub(super) fn to_json(page: &v1::StatusPage) -> Value {
             "bytes": logo.bytes.len(),
         })),
         "accent": format::text(&page.accent),
-        "language": language(page),
+        "language": setting(page, "language"),
         "host": format::text(&page.host),
+        "password_protected": !page.password().is_empty(),
+        "subscriptions": page.subscriptions(),
+        "notify_after_seconds": format::seconds(format::span(page.notify_after.as_ref())),
         "created_at": format::time_json(page.create_time.as_ref()),
         "etag": page.etag,
     })
@@ -97,8 +116,9 @@ fn logo(page: &v1::StatusPage) -> Option<Logo> {
     Logo::parse(&page.logo).ok()
 }
 
-fn language(page: &v1::StatusPage) -> String {
-    let key = STATUS_PAGE.key("language");
+/// A setting as its flag accepts it.
+fn setting(page: &v1::StatusPage, name: &str) -> String {
+    let key = STATUS_PAGE.key(name);
     key.map_or_else(String::new, |key| key.texts(page).concat())
 }
 

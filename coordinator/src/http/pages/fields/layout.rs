@@ -42,6 +42,8 @@ pub(crate) enum Values {
     /// Names of monitors and heartbeats, perhaps with more around them.
     Watched,
     Colour,
+    /// A secret that is never displayed.
+    Password,
     /// Text that may have several lines.
     Multiline,
     /// One of the texts in `called`.
@@ -114,6 +116,11 @@ impl Look {
 
     pub(crate) const fn colour(mut self) -> Self {
         self.values = Values::Colour;
+        self
+    }
+
+    pub(crate) const fn password(mut self) -> Self {
+        self.values = Values::Password;
         self
     }
 

@@ -18,6 +18,7 @@ use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 const PROPOSED_MAX: usize = 20;
 /// What it shows.
 const ENTRIES: &str = "monitors";
+const PASSWORD: &str = "password";
 
 static LAYOUT: Layout = Layout {
     groups: &[
@@ -56,6 +57,21 @@ static LAYOUT: Layout = Layout {
                         ("zh", "中文"),
                     ])
                     .hint("Language of the page's built-in text."),
+            ],
+        },
+        Group {
+            title: "Password protection",
+            looks: &[look(PASSWORD, "Password")
+                .password()
+                .hint("Visitors must enter it to view the page, its feed and its badges. Without one, the page is public.")],
+        },
+        Group {
+            title: "Email subscriptions",
+            looks: &[
+                look("subscriptions", "Let visitors subscribe")
+                    .hint("Subscribers receive posts, maintenance announcements and outages. Requires an SMTP server."),
+                look("notify_after", "Notify after")
+                    .hint("How long an outage must last before subscribers are notified, from 0s to 24h."),
             ],
         },
         Group {
@@ -158,12 +174,20 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::StatusPage>> {
     })
 }
 
-async fn take(asking: Asking<'_, v1::StatusPage>, given: Given) -> PageResult {
+async fn take(asking: Asking<'_, v1::StatusPage>, mut given: Given) -> PageResult {
+    let mut problems = Problems::none();
+    let is_private =
+        matches!(&asking.about, About::Edited(stored) if !stored.message.password().is_empty());
+    let password = given.resolve_password(PASSWORD, is_private, &mut problems);
     if let Some(response) = asking.skip_untouched(&given) {
         return Ok(response);
     }
-    let mut problems = Problems::none();
-    let page = asking.read(&given, &mut problems);
+    let page = v1::StatusPage {
+        password: Some(password),
+        ..asking
+            .read(&given, &mut problems)
+            .with_explicit_subscriptions()
+    };
     if problems.is_empty() && asking.is_late(&given) {
         return asking.too_late(given, &page);
     }

@@ -33,6 +33,12 @@ pub(super) struct Ticket {
     running: Arc<Semaphore>,
 }
 
+/// The permits to compute one hash now.
+pub(super) struct Turn {
+    _place: OwnedSemaphorePermit,
+    _running: OwnedSemaphorePermit,
+}
+
 impl Hasher {
     /// The queue holds at most a quarter of the HTTP server's connections.
     pub(super) fn new(http_connections: Option<usize>) -> Self {
@@ -40,6 +46,14 @@ impl Hasher {
         Self {
             queue: Arc::new(Semaphore::new(places)),
             running: Arc::new(Semaphore::new(RUNNING_MAX)),
+        }
+    }
+
+    /// A hasher that computes one hash at a time.
+    pub(super) fn serial(http_connections: Option<usize>) -> Self {
+        Self {
+            running: Arc::new(Semaphore::new(1)),
+            ..Self::new(http_connections)
         }
     }
 
@@ -55,11 +69,27 @@ impl Hasher {
 impl Ticket {
     /// The hash in the PHC string format. `None` if the wait timed out.
     pub(super) async fn hash(self, password: Password) -> Option<String> {
-        self.run(move || hash(&password)).await
+        self.turn().await?.run(move || hash(&password)).await
     }
 
-    /// Whether the password matches. Without a stored hash it does not, but the check takes as long.
+    /// As [`Turn::verify`]. `None` if the wait timed out.
+    pub(super) async fn verify(self, password: Password, stored: Option<String>) -> Option<bool> {
+        self.turn().await?.verify(password, stored).await
+    }
+
     /// `None` if the wait timed out.
+    pub(super) async fn turn(self) -> Option<Turn> {
+        let running = tokio::time::timeout(QUEUE_TIMEOUT, self.running.acquire_owned());
+        Some(Turn {
+            _running: running.await.ok()?.ok()?,
+            _place: self.place,
+        })
+    }
+}
+
+impl Turn {
+    /// Whether the password matches. Without a stored hash it does not, but the check takes as long.
+    /// `None` if the runtime is shutting down.
     pub(super) async fn verify(self, password: Password, stored: Option<String>) -> Option<bool> {
         self.run(move || {
             let verdict = stored.and_then(|stored| verify(&password, &stored));
@@ -72,11 +102,9 @@ impl Ticket {
     }
 
     async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let turn = tokio::time::timeout(QUEUE_TIMEOUT, self.running.acquire_owned());
         // The thread owns the permits, because it keeps running if the client disconnects.
-        let permits = (turn.await.ok()?.ok()?, self.place);
         let thread = tokio::task::spawn_blocking(move || {
-            let _permits = permits;
+            let _permits = self;
             work()
         });
         thread.await.ok()
@@ -158,7 +186,8 @@ mod tests {
         let hasher = Hasher::new(Some(4));
         let (started, has_started) = tokio::sync::oneshot::channel();
         let (finish, may_finish) = std::sync::mpsc::channel::<()>();
-        let request = hasher.ticket().unwrap().run(move || {
+        let turn = hasher.ticket().unwrap().turn().await.unwrap();
+        let request = turn.run(move || {
             started.send(()).unwrap();
             may_finish.recv().unwrap_err();
         });

@@ -1,0 +1,179 @@
+//! Access for visitors of private status pages: verifies passwords and signs sessions.
+//!
+//! Sessions, verified credentials and failed attempts are all tied to the page's salted password hash,
+//! so none of them outlives a change of the password.
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use data_encoding::BASE64URL_NOPAD;
+use subtle::ConstantTimeEq;
+use vigilmon_common::sign_in::password::Password;
+use vigilmon_common::sign_in::throttle::Throttle;
+use vigilmon_common::status_page::{Digest, PasswordHash, StatusPage, VerifiedReaders};
+use vigilmon_common::time::Time;
+
+use crate::api::hasher::{Hasher, Turn};
+use crate::engine::Handle;
+use crate::metrics::HttpMetrics;
+use crate::secret::SecretKey;
+
+pub(crate) const SESSION_LIFETIME: Duration = Duration::from_hours(30 * 24);
+
+/// Why a password was not accepted.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Denial {
+    WrongPassword,
+    /// The client has failed too often, and must wait this long.
+    Throttled(Duration),
+    /// The hashing queue is full.
+    Busy,
+}
+
+pub(crate) struct PagePasswordAccess {
+    engine: Handle,
+    key: SecretKey,
+    /// Not the hasher of the accounts, so that guesses on a status page cannot delay a sign-in.
+    hasher: Hasher,
+    attempts: Mutex<Throttle>,
+    readers: Mutex<VerifiedReaders>,
+}
+
+impl PagePasswordAccess {
+    pub(super) fn new(engine: Handle, key: SecretKey, http_connections: Option<usize>) -> Self {
+        Self {
+            engine,
+            key,
+            hasher: Hasher::serial(http_connections),
+            attempts: Mutex::default(),
+            readers: Mutex::default(),
+        }
+    }
+
+    /// Verifies a password from the form, and returns a session.
+    pub(crate) async fn sign_in(
+        &self,
+        page: &StatusPage,
+        client: IpAddr,
+        password: &str,
+    ) -> Result<String, Denial> {
+        let client = client_key(page, client);
+        let turn = self.wait_for_turn(&client).await?;
+        self.verify(turn, page, &client, password).await?;
+        Ok(self.session(page, self.now() + SESSION_LIFETIME))
+    }
+
+    pub(crate) fn is_valid_session(&self, page: &StatusPage, session: &str) -> bool {
+        let expiry = session.split('.').next().and_then(|it| it.parse().ok());
+        expiry.map(Time::from_millis).is_some_and(|expires_at| {
+            let expected = self.session(page, expires_at);
+            bool::from(expected.as_bytes().ct_eq(session.as_bytes())) && self.now() < expires_at
+        })
+    }
+
+    /// Verifies HTTP Basic credentials. A reader's password is hashed only the first time.
+    pub(crate) async fn check_basic(
+        &self,
+        page: &StatusPage,
+        client: IpAddr,
+        user: &str,
+        password: &str,
+    ) -> Result<(), Denial> {
+        let client = client_key(page, client);
+        let reader = self.digest("reader", &format!("{client}\0{user}"));
+        let digest = self.digest("password", password);
+        let is_verified = || lock(&self.readers).check(&reader, &digest);
+        if is_verified() {
+            return Ok(());
+        }
+        let turn = self.wait_for_turn(&client).await?;
+        // A concurrent request of the same reader may have been verified in the meantime.
+        if is_verified() {
+            return Ok(());
+        }
+        self.verify(turn, page, &client, password).await?;
+        if lock(&self.readers).insert(reader, digest) {
+            self.metrics().page_password_evicted.inc();
+        }
+        Ok(())
+    }
+
+    /// A throttled client takes no place in the queue.
+    async fn wait_for_turn(&self, client: &str) -> Result<Turn, Denial> {
+        let wait = lock(&self.attempts).wait(client, self.now());
+        if let Some(wait) = wait {
+            return Err(self.throttled(wait));
+        }
+        let ticket = self.hasher.ticket().ok_or_else(|| self.busy())?;
+        ticket.turn().await.ok_or_else(|| self.busy())
+    }
+
+    /// Attempts are counted in turn, so that many concurrent correct ones are not throttled.
+    async fn verify(
+        &self,
+        turn: Turn,
+        page: &StatusPage,
+        client: &str,
+        password: &str,
+    ) -> Result<(), Denial> {
+        let admitted = lock(&self.attempts).admit(client, false, self.now());
+        admitted.map_err(|wait| self.throttled(wait))?;
+        let verdict = turn.verify(Password::entered(password), Some(hash_of(page).to_owned()));
+        if !verdict.await.ok_or_else(|| self.busy())? {
+            return Err(Denial::WrongPassword);
+        }
+        // All visitors behind a reverse proxy are one client. Their typos must not add up forever.
+        lock(&self.attempts).reset(client);
+        Ok(())
+    }
+
+    /// `EXPIRY.MAC`. It needs no storage, so it survives restarts and failovers.
+    fn session(&self, page: &StatusPage, expires_at: Time) -> String {
+        let expiry = expires_at.as_millis();
+        let claims = format!("{}\0{}\0{expiry}", page.id, hash_of(page));
+        let mac = BASE64URL_NOPAD.encode(&self.digest("session", &claims));
+        format!("{expiry}.{mac}")
+    }
+
+    fn digest(&self, purpose: &str, text: &str) -> Digest {
+        let input = format!("status page {purpose}\0{text}");
+        self.key.derive(input.as_bytes())
+    }
+
+    fn throttled(&self, wait: Duration) -> Denial {
+        self.metrics().page_password_throttled.inc();
+        Denial::Throttled(wait)
+    }
+
+    fn busy(&self) -> Denial {
+        self.metrics().page_password_busy.inc();
+        Denial::Busy
+    }
+
+    fn metrics(&self) -> &HttpMetrics {
+        &self.engine.metrics().http
+    }
+
+    fn now(&self) -> Time {
+        self.engine.clock().now()
+    }
+}
+
+/// Empty for a public page, which no password matches.
+fn hash_of(page: &StatusPage) -> &str {
+    page.password.as_ref().map_or("", PasswordHash::expose)
+}
+
+/// Identifies a client of a page. An IPv6 client can choose any address in its /64 network.
+fn client_key(page: &StatusPage, address: IpAddr) -> String {
+    let network = match address.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
+        IpAddr::V4(address) => IpAddr::V4(address),
+    };
+    format!("{}\0{}\0{network}", page.id, hash_of(page))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

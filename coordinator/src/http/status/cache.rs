@@ -1,0 +1,146 @@
+//! The rendered documents of each status page.
+//!
+//! A page is rendered when something on it changed, at most a minute late for what time alone changes, and
+//! served from memory: an outage brings everybody at once. The engine's counter of changes grows with each
+//! group of results, so it only says when to look again ([`PublicPages::current`]).
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use percent_encoding::percent_decode_str;
+use vigilmon_common::id::StatusPageId;
+use vigilmon_common::name::composed;
+use vigilmon_runtime::random;
+
+use super::document::Document;
+use super::texts::Texts;
+use super::view::View;
+use super::visit::Place;
+use super::{PublicPages, badge, feed, page};
+use crate::api::access::status_page::{PublicPage, Standing};
+
+/// What time alone changes, such as the uptime of a day, is shown at most so late.
+const FRESH: Duration = Duration::from_secs(60);
+
+pub(super) struct Cache {
+    rendered: Mutex<HashMap<StatusPageId, Arc<Rendered>>>,
+    /// Distinguishes the marks of this process from those of others.
+    boot: u64,
+    marks: AtomicU64,
+}
+
+/// A page as it was when something on it changed last.
+pub(super) struct Rendered {
+    one: Arc<PublicPage>,
+    standing: Vec<Option<Standing>>,
+    pub(super) mark: String,
+    view: View,
+    /// When it was made, by the monotonic clock.
+    at: Duration,
+    /// The engine's counter when it was last found to be as it is.
+    seen: AtomicU64,
+    /// Below the path of the dashboard, and at a host of its own.
+    html: [OnceLock<Option<Document>>; 2],
+    summary: OnceLock<Option<Document>>,
+    feed: OnceLock<Option<Document>>,
+}
+
+impl Cache {
+    pub(super) fn new() -> Self {
+        Self {
+            rendered: Mutex::default(),
+            boot: random::number(),
+            marks: AtomicU64::new(0),
+        }
+    }
+}
+
+impl PublicPages {
+    /// The page as it stands now.
+    pub(super) fn current(&self, one: &Arc<PublicPage>) -> Arc<Rendered> {
+        let inner = &self.0;
+        let change = *inner.access.changes(one).borrow();
+        let now = inner.access.clock().monotonic();
+        let id = one.page.id;
+        let mut all = inner
+            .cache
+            .rendered
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, one));
+        let is_fresh = |last: &&Arc<Rendered>| now.saturating_sub(last.at) < FRESH;
+        if let Some(last) = last.filter(is_fresh)
+            && last.seen.load(Ordering::Relaxed) == change
+        {
+            return Arc::clone(last);
+        }
+        let standing = inner.access.standing(one);
+        let last = last.filter(|last| last.standing == standing);
+        if let Some(last) = last.filter(is_fresh) {
+            last.seen.store(change, Ordering::Relaxed);
+            return Arc::clone(last);
+        }
+        let mark = match last {
+            Some(last) => last.mark.clone(),
+            None => {
+                let number = inner.cache.marks.fetch_add(1, Ordering::Relaxed);
+                format!("{:x}-{number}", inner.cache.boot)
+            }
+        };
+        let rendered = Arc::new(Rendered {
+            view: View::of(one, &standing, &inner.access),
+            one: Arc::clone(one),
+            standing,
+            mark,
+            at: now,
+            seen: AtomicU64::new(change),
+            html: [OnceLock::new(), OnceLock::new()],
+            summary: OnceLock::new(),
+            feed: OnceLock::new(),
+        });
+        all.retain(|id, _| inner.access.exists(*id));
+        all.insert(id, Arc::clone(&rendered));
+        rendered
+    }
+}
+
+impl Rendered {
+    pub(super) fn html(&self, place: Place) -> Option<&Document> {
+        let below = match place {
+            Place::Below => format!("{}/", self.one.page.slug),
+            Place::OwnHost => String::new(),
+        };
+        let render = || page::page(&self.one, &self.view, &below, &self.mark);
+        self.html[place as usize].get_or_init(render).as_ref()
+    }
+
+    pub(super) fn summary(&self) -> Option<&Document> {
+        let render = || feed::summary(&self.one, &self.view);
+        self.summary.get_or_init(render).as_ref()
+    }
+
+    pub(super) fn feed(&self, public_url: &str) -> Option<&Document> {
+        let render = || feed::feed(&self.one, &self.view, &self.one.page.url(public_url));
+        self.feed.get_or_init(render).as_ref()
+    }
+
+    /// The badge of the first entry with this percent-encoded name, in `group` if one is specified. It
+    /// shows the state, or the uptime over `days`.
+    pub(super) fn badge(
+        &self,
+        name: &str,
+        group: Option<&str>,
+        days: Option<usize>,
+    ) -> Option<Document> {
+        let name = percent_decode_str(name).decode_utf8().ok()?;
+        let name = composed(name.trim());
+        let group = group.map(|group| composed(group.trim()));
+        let entry = self.view.entries.iter().find(|entry| {
+            entry.name == name && group.as_ref().is_none_or(|group| entry.group == *group)
+        })?;
+        let uptime = days.map(|days| entry.daily.uptime(days));
+        badge::badge(entry, Texts::of(self.one.page.language), uptime)
+    }
+}
