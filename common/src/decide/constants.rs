@@ -29,6 +29,10 @@ pub struct Constants {
     pub budget_per_agent: Rate,
     /// The same towards one host.
     pub budget_per_host: Rate,
+    /// How long a dependent may stay down after its ancestor has recovered, before it is notified.
+    pub dependency_grace: Duration,
+    /// The longest wait for the confirmation checks of ancestors, whatever their timeouts.
+    pub dependency_confirmation_max: Duration,
 }
 
 impl Default for Constants {
@@ -43,6 +47,8 @@ impl Default for Constants {
             quarantine: Thresholds::default(),
             budget_per_agent: PER_AGENT,
             budget_per_host: PER_HOST,
+            dependency_grace: Duration::from_secs(30),
+            dependency_confirmation_max: Duration::from_mins(5),
         }
     }
 }

@@ -46,6 +46,9 @@ pub enum Input<'a> {
     Removed,
     /// The person of this name does something to the open incident.
     Action(String, ActionKind),
+    /// Requests checks from all agents, unless a verification has started at this time or later.
+    /// [`super::MonitorState::verified_at`] advances once their results have been evaluated.
+    Verify(Time),
     /// Time has passed; due timers fire.
     Tick,
 }

@@ -126,6 +126,9 @@ impl MonitorState {
             Activity::Active if self.count.degraded >= quorum.required() => Status::Degraded,
             Activity::Active => Status::Up,
         };
+        if status != Status::Unknown {
+            self.votes_reset_at = None;
+        }
         let said = self.durable.said;
         if status != self.status {
             self.status = status;

@@ -49,6 +49,7 @@ mod scope;
 mod snapshot;
 mod summary;
 mod times;
+mod verification;
 mod view;
 mod voter;
 mod warnings;
@@ -67,6 +68,7 @@ pub use view::{RegionView, Status, StatusSummary, View};
 use region::{Count, RegionState, Scratch};
 use rounds::Round;
 use rules::Rules;
+use verification::Verification;
 use voter::{Vote, Voter};
 
 /// One monitor's votes, round and open incident.
@@ -94,6 +96,9 @@ pub struct MonitorState {
     pending_change: Option<Box<snapshot::PendingChange>>,
     round: Option<Round>,
     recovery: Option<Round>,
+    verification: Option<Box<Verification>>,
+    /// When a start or an edit discarded the votes, until there is a verdict again.
+    votes_reset_at: Option<Time>,
     /// Makes nonces differ.
     asks: u64,
     /// When the regions that vote Down were last asked for the sake of a long interval.
@@ -176,6 +181,8 @@ impl MonitorState {
             pending_change: None,
             round: None,
             recovery: None,
+            verification: None,
+            votes_reset_at: Some(now),
             asks: 0,
             asked_down: now,
             refuted_since: None,
@@ -223,8 +230,14 @@ impl MonitorState {
         if now >= self.wake {
             self.judge(now, effects);
         }
+        let mut answer = Ok(());
         match input {
-            Input::Result(result) => self.heard(result, now, effects),
+            Input::Result(result) => {
+                if let Some(verification) = &mut self.verification {
+                    verification.record(result);
+                }
+                self.heard(result, now, effects);
+            }
             Input::Summary { agent, entry } => self.summarised(agent, &entry, now, effects),
             Input::Agent {
                 agent,
@@ -240,18 +253,22 @@ impl MonitorState {
             }
             Input::Saved(monitor) => self.saved(monitor, now, effects),
             Input::Removed => self.removed(now, effects),
-            Input::Action(by, action) => return self.act(by, action, now, effects),
+            Input::Action(by, action) => answer = self.act(by, action, now, effects),
+            Input::Verify(since) => self.request_verification(since),
             Input::Tick => {}
         }
-        Ok(())
+        self.advance_verification(now, effects);
+        answer
     }
 
     /// When the next timer is due; [`Input::Tick`] wanted then, or with any later input.
-    /// Reads one field, so it may be asked after each input. What renews a vote does not move it:
+    /// It is cheap enough to call after each input. What renews a vote does not move it:
     /// a tick may find nothing due and then moves it outwards.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
-        (self.wake < Time::FAR_FUTURE).then_some(self.wake)
+        let verification = self.verification.as_ref().and_then(|it| it.next_wake());
+        let wake = verification.map_or(self.wake, |at| at.min(self.wake));
+        (wake < Time::FAR_FUTURE).then_some(wake)
     }
 
     /// The open incident.
@@ -300,6 +317,7 @@ impl MonitorState {
             &mut self.refuted_since,
             &mut self.failing_since,
             &mut self.fast_since,
+            &mut self.votes_reset_at,
             &mut self.last_checked_at,
             &mut self.durable.incidents.last_ended_at,
         ] {
@@ -308,6 +326,12 @@ impl MonitorState {
         for at in self.durable.flapping.times() {
             *at = at.moved(by_millis);
             self.unsaved = true;
+        }
+        if let Some(verification) = &mut self.verification {
+            verification.clock_set(by_millis);
+        }
+        if let Some(incident) = &mut self.durable.incidents.open {
+            incident.scheduled.dependencies.clock_set(by_millis);
         }
         if let Some(pending) = &mut self.pending_change {
             pending.since = pending.since.moved(by_millis);

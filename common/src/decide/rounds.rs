@@ -256,13 +256,13 @@ impl MonitorState {
         }
     }
 
-    fn next_nonce(&mut self, now: Time) -> u64 {
+    pub(super) fn next_nonce(&mut self, now: Time) -> u64 {
         self.asks += 1;
         identity::nonce(self.id, now, self.asks)
     }
 }
 
-fn check_now(agent: AgentId, nonce: u64, count: u32, delay: Duration) -> Effect {
+pub(super) fn check_now(agent: AgentId, nonce: u64, count: u32, delay: Duration) -> Effect {
     Effect::CheckNow(CheckNow {
         agent,
         nonce,

@@ -35,6 +35,7 @@ impl MonitorState {
         let resumed = !monitor.paused && self.activity == Activity::Paused;
         if resumed || rules.meaning != self.rules.meaning {
             self.forget_votes();
+            self.votes_reset_at = Some(now);
         }
         if resumed {
             self.activity = Activity::Active;

@@ -30,6 +30,7 @@ use crate::time::Time;
 use crate::trace::CheckTrace;
 
 pub mod comparison;
+mod dependencies;
 mod filter;
 mod latest;
 mod log;
@@ -37,6 +38,7 @@ mod scheduled;
 pub(crate) mod snapshot;
 mod up_spans;
 
+pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, Refusal};

@@ -3,6 +3,7 @@
 //! The incident's owner cannot read the outbox. [`crate::notify::reroute`] uses this record to add
 //! only the notifications that are missing after a configuration change.
 
+use super::Dependencies;
 use crate::id::ChannelId;
 use crate::time::Time;
 
@@ -16,6 +17,8 @@ pub struct Scheduled {
     /// Whether the incident was stored by a version that kept no such record. The record is then
     /// rebuilt at startup.
     pub is_missing: bool,
+    /// The ancestors that hold its notifications.
+    pub dependencies: Dependencies,
 }
 
 /// One waiting outbox row.
@@ -34,7 +37,7 @@ pub struct ScheduledRow {
 /// Why a row waits.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ScheduledKind {
-    /// It is an immediate notification that a silence holds.
+    /// It is an immediate notification that a silence or a dependency holds.
     Held,
     /// It is an escalation step.
     Step,

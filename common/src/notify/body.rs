@@ -120,6 +120,9 @@ pub struct MonitorPart {
     pub description: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runbook_url: Option<String>,
+    /// How many monitors and heartbeats depend on it, directly or not. Absent if none do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dependents: Option<u32>,
 }
 
 /// A reason within an event.
@@ -386,7 +389,10 @@ impl Data {
 }
 
 fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data {
-    let (monitor, system) = subject(&incident.subject);
+    let (mut monitor, system) = subject(&incident.subject);
+    if let Some(monitor) = &mut monitor {
+        monitor.dependents = Some(incident.scheduled.dependencies.dependents).filter(|n| *n > 0);
+    }
     let reason = incident.current_reason();
     let evidence = incident.current_evidence();
     let heartbeat = evidence.and_then(|evidence| evidence.heartbeat.as_ref());
@@ -425,6 +431,7 @@ fn monitor_part(facts: &MonitorFacts) -> MonitorPart {
         labels: facts.labels.clone(),
         description: facts.annotations.description().map(str::to_owned),
         runbook_url: facts.annotations.runbook_url().map(str::to_owned),
+        dependents: None,
     }
 }
 

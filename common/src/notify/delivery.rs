@@ -141,7 +141,13 @@ impl Delivery {
                 }
             }
             Input::ClockSet(by_millis) => self.clock_set(by_millis, &mut step),
-            Input::SilenceEnded => self.waiting.hurry_silenced(now),
+            Input::SilenceEnded => self.waiting.hurry_held(now, |_| true),
+            Input::HoldsChanged(incidents) => {
+                let subjects: BTreeSet<_> =
+                    incidents.into_iter().map(RowSubject::Incident).collect();
+                self.waiting
+                    .hurry_held(now, |row| subjects.contains(&row.subject));
+            }
             Input::Tick => {}
         }
         self.copies_due(&mut step);
@@ -206,7 +212,7 @@ impl Delivery {
         }
         self.waiting.clock_set(by_millis);
         // Silences end by the wall clock.
-        self.waiting.hurry_silenced(step.now);
+        self.waiting.hurry_held(step.now, |_| true);
         // Attempts are repeated soon enough; a step may wait for days, and over a restart.
         for row in self.waiting.unasked() {
             step.save(row.clone());

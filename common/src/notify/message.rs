@@ -18,6 +18,7 @@ use crate::name::Region;
 use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, TransitionPart};
 use crate::notify::zone::Zone;
 use crate::outcome::ReasonCode;
+use crate::plural::counted;
 use crate::time::Time;
 
 mod digest;
@@ -118,6 +119,11 @@ impl Message {
             let lasted = span(body.timestamp.since(incident.started_at));
             message.title = format!("STILL {word}: {what}, for {lasted}");
         }
+        if let Some(count) = dependents(data) {
+            let verb = if count == 1 { "depends" } else { "depend" };
+            let monitors = counted(count, "monitor");
+            message.say("Dependents", format!("{monitors} {verb} on this one"));
+        }
         if let Some(step) = &data.step {
             let after = duration::format(step.after_seconds.0);
             let why = format!("not acknowledged within {after} (route {})", step.route);
@@ -210,6 +216,12 @@ impl Message {
             self.facts.push(Fact { label, value });
         }
     }
+}
+
+/// How many monitors depend on the subject of an open incident, if any do.
+fn dependents(data: &Data) -> Option<u32> {
+    let is_open = data.incident.as_ref()?.resolution.is_none();
+    data.monitor.as_ref()?.dependents.filter(|_| is_open)
 }
 
 /// Converts the times in the texts that Vigilmon wrote. Text from a job, a target or a user is

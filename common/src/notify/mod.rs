@@ -6,13 +6,14 @@
 //! and what follows from its answer. Who hears of it later when nobody takes it is decided by [`steps`];
 //! [`explain`] says who would hear, and why, and [`unheard`] of what nobody would. Who is told of what
 //! is no outage yet is decided by [`warnings`], what waits in a silence by [`silenced`], what is said again by
-//! [`reminders`]. Sockets and stores are the coordinator's.
+//! [`reminders`], and what waits for an ancestor by [`dependencies`]. Sockets and stores are the coordinator's.
 
 pub mod ack;
 pub mod body;
 pub mod channel;
 mod chat;
 pub mod delivery;
+pub mod dependencies;
 pub mod email;
 pub mod explain;
 pub mod marker;

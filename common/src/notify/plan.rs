@@ -15,7 +15,7 @@
 //!   never to the channel whose own failure they tell.
 //! - A channel gets a transition once, however many routes pick it.
 //! - A transition that changes the scope also makes the rows of the steps ([`steps`]) and the
-//!   [`reminders`]: they wait. So does what is [`silenced`].
+//!   [`reminders`]: they wait. So does what is [`silenced`] or held by [`dependencies`].
 //!
 //! # What this module does not do
 //! It sends nothing and knows no attempts: [`crate::notify::delivery`] does. That widening voids
@@ -29,6 +29,7 @@ use crate::identity::notification_key;
 use crate::incident::{Incident, NotifiedChannel, Subject, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
+use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{Case, Picker, asks_for, extended, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
@@ -85,7 +86,14 @@ pub fn plan(
     };
     let mut rows: Vec<Row> = messages.into_iter().filter_map(row).collect();
     for row in &mut rows {
-        apply_silences(row, incident, kind, &told_before, routing, now);
+        apply_silences(row, incident, kind, routing, now);
+        apply_dependencies(row, incident, kind, now);
+        if row.is_waiting() && row.event == "incident.opened" {
+            // The channel has not been notified after all.
+            incident.told.retain(|told| told.channel != row.channel);
+            let before = told_before.iter().find(|told| told.channel == row.channel);
+            incident.told.extend(before.cloned());
+        }
     }
     // A held row stands for the step and the reminder of its channel.
     let held: BTreeSet<ChannelId> = rows
@@ -113,9 +121,8 @@ pub fn plan(
 /// Holds or suppresses a new row by the table of [`silenced`].
 fn apply_silences(
     row: &mut Row,
-    incident: &mut Incident,
+    incident: &Incident,
     kind: TransitionKind,
-    told_before: &[NotifiedChannel],
     routing: &Routing,
     now: Time,
 ) {
@@ -139,21 +146,27 @@ fn apply_silences(
         return;
     };
     *row = silenced::hold(row.clone(), by);
-    if row.event == "incident.opened" {
-        // It was not told after all.
-        incident.told.retain(|told| told.channel != row.channel);
-        incident.told.extend(
-            told_before
-                .iter()
-                .find(|told| told.channel == row.channel)
-                .cloned(),
-        );
-    } else if kind != TransitionKind::Widened {
+    if !is_opening(row, kind) {
         *row = silenced::withdraw(
             row.clone(),
             "this type of notification is not sent after a silence",
         );
     }
+}
+
+/// Holds a new row if an ancestor covers its channel and no silence has claimed it.
+fn apply_dependencies(row: &mut Row, incident: &Incident, kind: TransitionKind, now: Time) {
+    if row.purpose == Purpose::Notice
+        && is_opening(row, kind)
+        && let Some(by) = dependencies::holder(incident, row.channel, Kind::Opening)
+    {
+        *row = dependencies::hold(row.clone(), by, now);
+    }
+}
+
+/// Whether a row reports a new outage to its channel. Only such a row is sent after a hold.
+fn is_opening(row: &Row, kind: TransitionKind) -> bool {
+    row.event == "incident.opened" || kind == TransitionKind::Widened
 }
 
 /// The row of a `channel test`; `nonce` tells tests apart.

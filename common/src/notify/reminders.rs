@@ -10,6 +10,7 @@ use crate::id::ChannelId;
 use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
+use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{Case, reminds_after, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
@@ -75,8 +76,11 @@ pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) 
     if reminds_after(&case, row.channel, routing).is_none() {
         return withdraw(row, "no matching route has reminders enabled");
     }
-    match silenced(&case, Some(row.channel), routing, now) {
-        Some(by) => put_off(row, by),
+    if let Some(by) = silenced(&case, Some(row.channel), routing, now) {
+        return put_off(row, by);
+    }
+    match dependencies::holder(incident, row.channel, Kind::FollowUp) {
+        Some(by) => dependencies::hold(row, by, now),
         None => release(row, &body, routing, now),
     }
 }

@@ -4,7 +4,7 @@
 //! notifications that it would have had under the new configuration:
 //!
 //! - A channel that now matches and was not notified receives `incident.opened`, unless a silence
-//!   holds it. This also applies to an acknowledged incident.
+//!   or a dependency holds it. This also applies to an acknowledged incident.
 //! - Default routing adds channels only if none was notified. Otherwise, replacing the last route
 //!   would send every open incident to every channel.
 //! - Missing escalation steps and reminders are scheduled, and those that are now due earlier are
@@ -21,6 +21,7 @@ use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
+use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{Case, Picker, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
@@ -179,6 +180,10 @@ fn openings(
             rows.push(hold(row, by));
             continue;
         }
+        if let Some(by) = dependencies::holder(incident, channel, Kind::Opening) {
+            rows.push(dependencies::hold(row, by, now));
+            continue;
+        }
         steps::tell(incident, channel, events.clone());
         let fallback = steps::fallback(incident, channel, routing, now);
         row.fallback = fallback.filter(|to| !picked.contains_key(to));
@@ -211,7 +216,7 @@ fn is_unreported(incident: &Incident) -> bool {
 fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<Row> {
     let mut rows = Vec::new();
     for (channel, wanted) in steps::still_wanted(incident, routing) {
-        let Some(due) = steps::due_at(incident, wanted.first.after, routing, now) else {
+        let Some(due) = steps::due_at(incident, &wanted.first, routing, now) else {
             continue;
         };
         let row = Row {
@@ -251,6 +256,7 @@ fn is_needed(row: &Row, incident: &Incident, routing: &Routing, now: Time) -> bo
     known.is_none_or(|known| {
         row.next_at + REPLACE_MARGIN <= known.due
             && silenced(&Case::of(incident), Some(row.channel), routing, now).is_none()
+            && dependencies::holder(incident, row.channel, Kind::FollowUp).is_none()
     })
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::id::{ChannelId, IncidentId, WarningId};
 use crate::name::Region;
+use crate::notify::dependencies::HELD_BY;
 use crate::time::Time;
 
 /// One message about one transition to one channel.
@@ -44,7 +45,8 @@ pub struct Row {
     pub fell_back: bool,
     /// When the first of its attempts failed.
     pub first_failed_at: Option<Time>,
-    /// What the last attempt met; empty before the first. Of a row that waits: the silence that holds it.
+    /// What the last attempt met; empty before the first. For a waiting row, the silence
+    /// or dependency that holds it.
     pub last_error: String,
     /// Which of the channel's receivers it goes to.
     pub recipients: Recipients,
@@ -103,10 +105,22 @@ impl Row {
         waits && self.state == RowState::Pending
     }
 
+    /// Whether it waits because of a silence or a dependency.
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        self.is_waiting() && !self.last_error.is_empty()
+    }
+
     /// Whether it waits because of a silence.
     #[must_use]
     pub fn is_silenced(&self) -> bool {
-        self.is_waiting() && !self.last_error.is_empty()
+        self.is_held() && !self.is_held_by_dependency()
+    }
+
+    /// Whether it waits because of an ancestor of its monitor.
+    #[must_use]
+    pub fn is_held_by_dependency(&self) -> bool {
+        self.is_waiting() && self.last_error.starts_with(HELD_BY)
     }
 }
 
@@ -130,7 +144,7 @@ pub enum Purpose {
     Fallback(ChannelId),
     /// The incident, to somebody who hears of it later because nobody has taken it.
     Step,
-    /// A notice that a silence holds back.
+    /// A notice that a silence or a dependency holds back.
     Held,
     /// The nth reminder, from 1.
     Reminder(u32),

@@ -16,6 +16,7 @@ use crate::id::ChannelId;
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
+use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{Case, Silenced, asks_for, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState};
@@ -77,6 +78,9 @@ pub fn withdraw(row: Row, why: &str) -> Row {
 #[must_use]
 pub fn over(row: Row) -> Row {
     match row.purpose {
+        _ if row.is_held_by_dependency() => {
+            withdraw(row, "the incident was resolved before the hold ended")
+        }
         Purpose::Held => withdraw(row, "the problem ended before the silence did"),
         Purpose::Reminder(_) => steps::withdraw(
             row,
@@ -118,7 +122,7 @@ pub fn decide(
     rows
 }
 
-/// Asks the incident, then the silences, then the routes, then their steps.
+/// Asks the incident, then the silences, then the dependencies, then the routes, then their steps.
 fn fire(
     mut row: Row,
     incident: &mut Incident,
@@ -126,12 +130,13 @@ fn fire(
     routing: &Routing,
     now: Time,
 ) -> Row {
+    let during = match row.is_held_by_dependency() {
+        true => "before the hold ended",
+        false => "during the silence",
+    };
     if incident.status == IncidentStatus::Acknowledged {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
-        return withdraw(
-            row,
-            &format!("{by} acknowledged the incident during the silence"),
-        );
+        return withdraw(row, &format!("{by} acknowledged the incident {during}"));
     }
     let is_same = incident
         .last_scoped()
@@ -139,10 +144,13 @@ fn fire(
     let Some(body) =
         Body::as_it_stands(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
     else {
-        return withdraw(row, "the incident's scope changed during the silence");
+        return withdraw(row, &format!("the incident's scope changed {during}"));
     };
     if let Some(by) = silenced(&Case::of(incident), Some(row.channel), routing, now) {
         return put_off(row, by);
+    }
+    if let Some(by) = dependencies::holder(incident, row.channel, Kind::Opening) {
+        return dependencies::hold(row, by, now);
     }
     let mut picked = plan::picked(incident, notify, routing);
     picked.retain(|_, events| asks_for(events, event::OPENED));

@@ -28,6 +28,7 @@ use crate::incident::{
 };
 use crate::notify::body::{Body, Seconds, StepPart};
 use crate::notify::channel::{Step, event};
+use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{About, Case, StepPick, asks_for, extended, joined, silenced, steps};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
@@ -180,13 +181,16 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     let wanted = still_wanted(incident, routing).remove(&row.channel);
     let due = wanted
         .as_ref()
-        .and_then(|wanted| due_at(incident, wanted.first.after, routing, now));
+        .and_then(|wanted| due_at(incident, &wanted.first, routing, now));
     let (Some(due), Some(wanted)) = (due, wanted) else {
         return withdraw(row, NO_ROUTE);
     };
     let case = Case::of(incident);
     if let Some(by) = silenced(&case, Some(row.channel), routing, now) {
         return put_off(row, by);
+    }
+    if let Some(by) = dependencies::holder(incident, row.channel, Kind::FollowUp) {
+        return dependencies::hold(row, by, now);
     }
     if due > now {
         row.last_error.clear();
@@ -206,21 +210,24 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     release(row, &body, routing, now)
 }
 
-/// When a step with this delay is due. Nobody can acknowledge an incident before being notified, so
-/// the delay counts from the end of a silence that covers all channels.
+/// When a step is due. Nobody can acknowledge an incident before being notified, so
+/// the delay counts from the end of a silence that covers all channels, or of a dependency's hold.
 pub(super) fn due_at(
     incident: &Incident,
-    after: Duration,
+    step: &StepPick<'_>,
     routing: &Routing,
     now: Time,
 ) -> Option<Time> {
-    let mut from = beginning(incident)?.at;
+    let released_at = dependencies::released_at(incident, step);
+    let mut from = beginning(incident)?
+        .at
+        .max(released_at.unwrap_or(Time::EPOCH));
     while from <= now
         && let Some(by) = silenced(&Case::of(incident), None, routing, from)
     {
         from = by.until;
     }
-    Some(from + after)
+    Some(from + step.after)
 }
 
 /// Who gets a copy of what a channel is told late: nobody who knows, and nobody who is silenced.

@@ -194,6 +194,7 @@ async fn reject_pending(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result
     };
     let next = match found.in_flight {
         true => "an attempt is in progress".to_owned(),
+        false if found.row.is_held_by_dependency() => format!("it is {}", found.row.last_error),
         false => format!("the next attempt is at {}", found.row.next_at.to_rfc3339()),
     };
     Err(error::rejected(
@@ -267,7 +268,8 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
         detail: row.last_error.clone(),
         time: Some(timestamp(row.created_at)),
         took: None,
-        next_attempt_time: Some(timestamp(row.next_at)),
+        // Nobody knows when an ancestor will recover.
+        next_attempt_time: (!row.is_held_by_dependency()).then(|| timestamp(row.next_at)),
         can_resend: false,
         receiver: row.recipients.only.clone().unwrap_or_default(),
         // What the last attempt met stands with that.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use async_trait::async_trait;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
-use vigilmon_common::id::{ChannelId, Epoch};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::row::Row;
@@ -15,6 +15,7 @@ use vigilmon_runtime::clock::SharedClock;
 
 use super::accounts::SharedAccounts;
 use super::applied::Applied;
+use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::projects::Projects;
@@ -35,6 +36,9 @@ pub trait Notifier: Send + Sync {
 
     /// A silence may have ended early. Must not block.
     fn silence_ended(&self) {}
+
+    /// Dependencies may no longer hold the waiting rows of these incidents. Must not block.
+    fn holds_changed(&self, _incidents: Vec<IncidentId>) {}
 
     /// What waits for a channel, the row that is due first in front; `None` when the notifier does
     /// not answer.
@@ -89,6 +93,8 @@ pub(crate) struct EngineContext {
     pub(crate) accounts: SharedAccounts,
     /// The monitors that fail in some regions against the others; mostly none.
     pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
+    /// The state of the monitors that others may depend on.
+    pub(crate) ancestors: Ancestors,
     /// What was observed and what was down in the last 90 days.
     pub(crate) uptime: SharedUptime,
     /// What the agents may reach, where that is known here.

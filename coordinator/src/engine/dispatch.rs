@@ -141,11 +141,12 @@ impl Dispatch {
         }
     }
 
-    /// Asks for the checks of a round, if the budgets allow. `now` is monotonic.
+    /// Requests the checks of a round, if the budgets for `host` allow them. Checks without a host
+    /// are exempt from the budgets. `now` is monotonic.
     pub(crate) fn check_now(
         &self,
         monitor: MonitorId,
-        host: &str,
+        host: Option<&str>,
         wanted: &decide::CheckNow,
         now: Duration,
     ) {
@@ -154,7 +155,7 @@ impl Dispatch {
             self.undelivered.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        if !table.budgets.take(wanted.agent, host, wanted.count, now) {
+        if host.is_some_and(|host| !table.budgets.take(wanted.agent, host, wanted.count, now)) {
             return;
         }
         let Some(live) = table.live.get(&wanted.agent) else {

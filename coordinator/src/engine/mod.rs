@@ -14,6 +14,7 @@ mod audit;
 mod command;
 mod configuration;
 mod context;
+mod dependencies;
 mod directory;
 mod dispatch;
 mod events;

@@ -1,7 +1,7 @@
 //! Where the engine and the notifier meet: the engine wakes it, and it asks for channels.
 
 use async_trait::async_trait;
-use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
@@ -30,6 +30,10 @@ impl Notifier for Sender {
 
     fn silence_ended(&self) {
         Sender::silence_ended(self);
+    }
+
+    fn holds_changed(&self, incidents: Vec<IncidentId>) {
+        Sender::holds_changed(self, incidents);
     }
 
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {

@@ -28,6 +28,7 @@ use vigilmon_runtime::fault;
 
 use super::applied::Ticket;
 use super::context::EngineContext;
+use super::dependencies::{Dependents, Verified, has_dependents};
 use super::pending_commit::PendingCommit;
 use super::reroutes::Reroutes;
 use crate::store::{Change, RegionResult};
@@ -43,11 +44,13 @@ const STEPS_WARM_UP: Duration = Duration::from_secs(90);
 /// The stored mark of applied results is at most this old (ARCHITECTURE.md, a check result).
 const MARK_EVERY: Duration = Duration::from_secs(30);
 
+mod dependencies;
 mod inputs;
 mod message;
 mod page_updates;
 mod reroute;
 
+use dependencies::Rechecks;
 pub(crate) use message::{AgentStatusChange, ShardMessage, histories, views};
 use page_updates::PageUpdates;
 
@@ -102,6 +105,10 @@ pub(crate) struct Owner {
     asked_again: HashSet<AgentId>,
     quarantined: Vec<Region>,
     reroutes: Reroutes,
+    dependents: Dependents,
+    rechecks: Rechecks,
+    /// Monitors that were removed, or whose [`Verified`] state has changed.
+    unpublished: Vec<(ProjectId, MonitorId)>,
     /// Monitors whose incident has a new reason to publish, whether or not it is committed.
     new_reasons: Vec<MonitorId>,
     /// When the mark of applied results was last stored. Zero after a start or a clock step, so that it is stored
@@ -117,6 +124,7 @@ impl Owner {
         let started = context.clock.now();
         Self {
             steps: ClockSteps::new(Arc::clone(&context.clock)),
+            dependents: Dependents::new(&context),
             context,
             monitors: HashMap::new(),
             timers: BinaryHeap::new(),
@@ -128,6 +136,8 @@ impl Owner {
             asked_again: HashSet::new(),
             quarantined: Vec::new(),
             reroutes: Reroutes::default(),
+            rechecks: Rechecks::default(),
+            unpublished: Vec::new(),
             new_reasons: Vec::new(),
             started,
             marked_at: Time::EPOCH,
@@ -136,6 +146,9 @@ impl Owner {
 
     /// Takes a monitor as it was stored.
     pub(crate) fn adopt(&mut self, monitor: Arc<Monitor>, state: MonitorState) {
+        if state.incident().is_some() {
+            self.unpublished.push((monitor.project, monitor.id));
+        }
         let host = monitor.spec.kind.host().into();
         let now = self.context.clock.now();
         // A new monitor has no past in the uptime log, however long it took to reach its owner.
@@ -174,6 +187,7 @@ impl Owner {
                     return self.mark(true).await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
+                () = self.dependents.ready(self.context.clock.monotonic()) => {}
                 () = tokio::time::sleep(sleep) => {}
             }
             self.apply(&mut group).await?;
@@ -186,7 +200,8 @@ impl Owner {
             .timers
             .peek()
             .map_or(SLEEP_MAX, |Reverse((at, _))| at.since(now));
-        due.min(SLEEP_MAX)
+        let recheck = self.rechecks.pause(self.context.clock.monotonic());
+        due.min(recheck.unwrap_or(SLEEP_MAX)).min(SLEEP_MAX)
     }
 
     async fn apply(&mut self, group: &mut Vec<ShardMessage>) -> anyhow::Result<()> {
@@ -225,6 +240,7 @@ impl Owner {
         }
         self.fire_timers(now, &mut out);
         self.reroute(now, &mut out);
+        self.update_dependencies(now, &mut out);
         for project in self.page_updates.due(self.context.clock.monotonic()) {
             out.changed(project);
         }
@@ -253,7 +269,11 @@ impl Owner {
         self.timers.clear();
         for (&id, watched) in &mut self.monitors {
             watched.settled = watched.settled.moved(by_millis);
+            let verified = Verified::of(&watched.state);
             watched.state.clock_set(by_millis);
+            if Verified::of(&watched.state) != verified {
+                self.unpublished.push((watched.monitor.project, id));
+            }
             watched.history.clock_set(by_millis);
             watched.publish_outvoted(&self.context);
             watched.armed = watched.state.next_wake();
@@ -296,7 +316,11 @@ impl Owner {
             Input::Result(result) | Input::Replay(result) => Some(result),
             _ => None,
         };
+        let verified = Verified::of(&watched.state);
         let answer = watched.state.on(input, now, &mut self.effects);
+        if Verified::of(&watched.state) != verified {
+            self.unpublished.push((project, id));
+        }
         if watched.record(result, now) {
             self.new_readings.push((project, id));
         }
@@ -364,9 +388,11 @@ impl Owner {
         let now = self.context.clock.monotonic();
         for (monitor, check) in self.checks.drain(..) {
             if let Some(watched) = self.monitors.get(&monitor) {
-                self.context
-                    .dispatch
-                    .check_now(monitor, &watched.host, &check, now);
+                // In a large outage, the dependents must not use up the budget of their root cause.
+                let is_exempt = watched.state.is_verifying()
+                    || has_dependents(&self.context, watched.monitor.project, monitor);
+                let host = (!is_exempt).then_some(&*watched.host);
+                self.context.dispatch.check_now(monitor, host, &check, now);
             }
         }
     }
@@ -391,6 +417,7 @@ impl Owner {
 
     /// Step 4: what is on the disk may be told.
     fn hand_over(&mut self, out: PendingCommit) {
+        let changed_monitors = out.changed_monitors();
         let summaries = self.summaries.drain(..);
         let changed = self.new_reasons.drain(..);
         let incidents = changed.filter_map(|id| self.monitors.get(&id)?.state.incident());
@@ -416,6 +443,7 @@ impl Owner {
             }
         });
         self.new_readings.clear();
+        self.publish_ancestors(changed_monitors);
     }
 
     /// Keeps the stored mark of applied results young.

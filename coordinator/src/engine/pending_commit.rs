@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
-use vigilmon_common::incident::{ActionKind, Incident, Refusal};
+use vigilmon_common::incident::{ActionKind, Incident, Refusal, Subject};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::Body;
@@ -22,6 +22,7 @@ use vigilmon_runtime::fault;
 use super::audit;
 use super::command::{CommandError, Object, OperatorAction};
 use super::context::EngineContext;
+use super::dependencies::{Changed, Evaluation};
 use super::directory::Key;
 use super::events;
 use crate::store::Change;
@@ -39,6 +40,8 @@ pub(crate) struct PendingCommit {
     pub(crate) changes: Vec<Change>,
     /// Answers, given after the commit.
     pub(crate) replies: Vec<Box<dyn FnOnce() + Send>>,
+    /// What follows from the dependencies of the incidents.
+    pub(super) dependencies: Evaluation,
     /// The projects in which something changed that a page may show.
     changed: BTreeSet<ProjectId>,
     /// The routing version when the first notification was planned.
@@ -89,6 +92,8 @@ impl PendingCommit {
             incident.told.clone_from(&before.told);
             incident.scheduled.clone_from(&before.scheduled);
         }
+        self.dependencies.transition(&incident);
+        self.dependencies.prepare(context, &mut incident, now);
         let project = incident.project();
         let directory = self.routing(context, project);
         let mut next = || context.rows.next();
@@ -185,6 +190,7 @@ impl PendingCommit {
             return None;
         };
         let mut incident = open.clone();
+        self.dependencies.prepare(context, &mut incident, now);
         let directory = self.routing(context, incident.project());
         let rows = silenced::decide(row, &mut incident, notify, &directory, now, &mut || {
             context.rows.next()
@@ -205,6 +211,7 @@ impl PendingCommit {
         now: Time,
     ) -> Option<&Incident> {
         let mut incident = open?.clone();
+        self.dependencies.prepare(context, &mut incident, now);
         let mut next = || context.rows.next();
         let rows = reroute(&mut incident, notify, routing, now, &mut next);
         if rows.is_empty() {
@@ -217,6 +224,31 @@ impl PendingCommit {
         );
         self.rows.extend(rows);
         Some(self.put(incident))
+    }
+
+    /// Applies the state of its ancestors to an open incident. Returns the incident if that has
+    /// changed it, for the state that owns it.
+    pub(super) fn update_holds(
+        &mut self,
+        context: &EngineContext,
+        open: Option<&Incident>,
+        now: Time,
+    ) -> Option<&Incident> {
+        let record = self.dependencies.evaluate(context, open?, now)?;
+        let mut incident = open?.clone();
+        incident.scheduled.dependencies = record;
+        Some(self.put(incident))
+    }
+
+    /// The monitors and heartbeats whose incidents have changed, each with the last of them.
+    pub(super) fn changed_monitors(&self) -> Changed {
+        let mut changed = Changed::new();
+        for incident in &self.incidents {
+            if let Subject::Monitor(facts) = &incident.subject {
+                changed.insert((facts.project, facts.id), Some(incident.id));
+            }
+        }
+        changed
     }
 
     /// Notes an edit during an open incident, which a silence may no longer match.
@@ -299,6 +331,9 @@ impl PendingCommit {
             {
                 context.notifier.silence_ended();
             }
+        }
+        if !self.dependencies.changed.is_empty() {
+            context.notifier.holds_changed(self.dependencies.changed);
         }
         if self.has_edits {
             context.notifier.silence_ended();

@@ -19,6 +19,7 @@ use super::accounts::SharedAccounts;
 use super::applied::Applied;
 use super::command::owner_of;
 use super::context::{EngineContext, Notifier, RowIds};
+use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments, stored_quarantines};
@@ -170,6 +171,7 @@ fn environment(
         accounts: SharedAccounts::new(state.accounts.clone()),
         events: Events::new(state.commit),
         outvoted: Default::default(),
+        ancestors: Ancestors::load(state.incidents.values()),
         uptime,
         probe_addresses: options.probe_addresses.clone(),
     }

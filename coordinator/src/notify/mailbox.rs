@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc, oneshot};
-use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::notify::row::Row;
 
 /// Commits of the engine that may wait for the worker.
@@ -35,6 +35,7 @@ pub(super) enum Event {
     Added(Vec<Row>),
     ChannelSaved(ChannelId),
     SilenceEnded,
+    HoldsChanged(Vec<IncidentId>),
     /// Somebody asks what waits for a channel.
     Waiting(ChannelId, oneshot::Sender<Vec<Waiting>>),
 }
@@ -82,6 +83,11 @@ impl Sender {
     /// A silence may have ended early.
     pub fn silence_ended(&self) {
         self.send(Event::SilenceEnded);
+    }
+
+    /// Dependencies may no longer hold the waiting rows of these incidents.
+    pub fn holds_changed(&self, incidents: Vec<IncidentId>) {
+        self.send(Event::HoldsChanged(incidents));
     }
 
     /// This channel was saved.

@@ -172,6 +172,7 @@ impl Worker {
                     Event::Added(rows) => self.apply(Input::Added(rows)).await?,
                     Event::ChannelSaved(id) => self.apply(Input::ChannelSaved(id)).await?,
                     Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
+                    Event::HoldsChanged(ids) => self.apply(Input::HoldsChanged(ids)).await?,
                     Event::Waiting(id, reply) => self.tell_waiting(id, reply),
                 },
                 () = mailbox.missed.wait() => self.reload(&mut mailbox).await?,
@@ -204,7 +205,7 @@ impl Worker {
         let mut asked = Vec::new();
         while let Ok(event) = mailbox.events.try_recv() {
             match event {
-                Event::Added(_) | Event::SilenceEnded => {}
+                Event::Added(_) | Event::SilenceEnded | Event::HoldsChanged(_) => {}
                 Event::ChannelSaved(id) => saved.push(id),
                 Event::Waiting(id, reply) => asked.push((id, reply)),
             }

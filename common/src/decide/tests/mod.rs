@@ -39,6 +39,7 @@ mod snapshot;
 mod summaries;
 mod times;
 mod verdict;
+mod verification;
 mod votes;
 mod warnings;
 

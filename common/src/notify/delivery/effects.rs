@@ -1,7 +1,7 @@
 //! What the outbox machine is told, and what it asks for.
 
 use super::Answer;
-use crate::id::ChannelId;
+use crate::id::{ChannelId, IncidentId};
 use crate::notify::row::Row;
 use crate::time::Time;
 
@@ -24,8 +24,10 @@ pub enum Input {
     /// The wall clock was set forward by so many milliseconds (back, where negative): what waits
     /// goes with it, so that no step is told early and no row is given up.
     ClockSet(i64),
-    /// A silence may have ended early: what waits for one is decided again.
+    /// A silence may have ended early: every held row is evaluated again.
     SilenceEnded,
+    /// The held rows of these incidents are evaluated again, because their dependencies have changed.
+    HoldsChanged(Vec<IncidentId>),
     /// Time has passed.
     Tick,
 }

@@ -89,10 +89,10 @@ impl Waiting {
         }
     }
 
-    /// Makes what waits for a silence due.
-    pub(super) fn hurry_silenced(&mut self, now: Time) {
+    /// Makes the selected rows due, if a silence or a dependency holds them.
+    pub(super) fn hurry_held(&mut self, now: Time, is_selected: impl Fn(&Row) -> bool) {
         for (&id, held) in &mut self.rows {
-            if held.row.is_silenced() && self.due.remove(&(held.due, id)) {
+            if held.row.is_held() && is_selected(&held.row) && self.due.remove(&(held.due, id)) {
                 held.due = now;
                 self.due.insert((now, id));
             }

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Body, Marker, Message, Zone, with_local_texts};
+use super::{Body, Marker, Message, Zone, dependents, with_local_texts};
 use crate::notify::reminders;
+use crate::plural::counted;
 
 /// Room for one list of names. Services cut a fact at about 1000, and names would vanish uncounted.
 const LIST_MAX: usize = 900;
@@ -150,16 +151,24 @@ fn name(body: &Body) -> &str {
     monitor.or(system).unwrap_or_default()
 }
 
+/// `router (30 dependents)`, or just the name.
+fn entry(body: &Body) -> String {
+    match dependents(&body.data) {
+        Some(count) => format!("{} ({})", name(body), counted(count, "dependent")),
+        None => name(body).to_owned(),
+    }
+}
+
 /// `api, shop and 160 more`.
 fn list(bodies: &[&Body], room: usize) -> String {
     let mut used = 0;
-    let fits = |name: &&str| {
+    let fits = |name: &String| {
         used += escaped_size(name) + ", ".len();
         used <= room
     };
-    let names: Vec<&str> = bodies
+    let names: Vec<String> = bodies
         .iter()
-        .map(|body| name(body))
+        .map(|body| entry(body))
         .take_while(fits)
         .collect();
     match bodies.len() - names.len() {

@@ -72,6 +72,7 @@ pub(super) fn optional_fields() -> Vec<Body> {
         if let Some(monitor) = &mut data.monitor {
             monitor.description = Some("Checkout API".into());
             monitor.runbook_url = Some("https://example.org/runbook".into());
+            monitor.dependents = Some(3);
         }
         if let Some(warning) = &mut data.warning {
             warning.certificate = Some("example.org".into());
@@ -192,6 +193,7 @@ fn monitor() -> MonitorPart {
         labels: [].into(),
         description: None,
         runbook_url: None,
+        dependents: None,
     }
 }
 

@@ -11,6 +11,7 @@
 
 mod availability;
 mod checkpoint;
+mod dependencies;
 mod in_flight;
 mod intake;
 mod message;

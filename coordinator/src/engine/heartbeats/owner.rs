@@ -21,6 +21,7 @@ use super::unobserved::{OwnDowntimes, UnobservedPings};
 use super::{Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::OperatorAction;
 use crate::engine::context::EngineContext;
+use crate::engine::dependencies::{self, Dependents, Verified};
 use crate::engine::pending_commit::{PendingCommit, views};
 use crate::engine::reroutes::{POSTPONE, Reroutes};
 use crate::store::Change;
@@ -69,6 +70,7 @@ pub(crate) struct Owner {
     pub(super) seq: u64,
     pub(super) unobserved: UnobservedPings,
     pub(super) reroutes: Reroutes,
+    pub(super) dependents: Dependents,
     told: watch::Sender<Option<OwnDowntimes>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
@@ -99,6 +101,7 @@ impl Owner {
             seq: 0,
             unobserved: UnobservedPings::new(shown_at),
             reroutes: Reroutes::default(),
+            dependents: Dependents::new(&context),
             told,
             effects: Vec::new(),
             summaries: Vec::new(),
@@ -115,6 +118,9 @@ impl Owner {
             self.unobserved.note(id, Some(miss), None);
         }
         let state = HeartbeatState::new(heartbeat, durable, self.context.epoch, now);
+        if state.incident().is_some() {
+            self.dependents.add(id);
+        }
         let kept = Kept {
             summary: state.status_summary(),
             state,
@@ -142,6 +148,7 @@ impl Owner {
                     return self.end().await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
+                () = self.dependents.ready(self.context.clock.monotonic()) => {}
                 () = wait(sleep) => {}
             }
             self.apply(&mut group).await?;
@@ -183,6 +190,7 @@ impl Owner {
         self.look(&mut out).await?;
         let all_fired = self.fire(&mut out);
         self.reroute(&mut out);
+        self.update_dependencies(&mut out);
         let mark = self.mark_older_than(MARK_EVERY);
         out.changes.extend(mark);
         self.commit(&mut out).await?;
@@ -253,6 +261,7 @@ impl Owner {
         };
         let project = self.context.projects.get(gone.project());
         project.heartbeat_statuses.remove(id);
+        self.context.ancestors.remove(id);
         let durable = gone.state.durable();
         let bodies: Vec<u64> = durable.bodies.iter().map(|body| body.seq).collect();
         for seq in &bodies {
@@ -372,6 +381,7 @@ impl Owner {
 
     /// What is on the disk may be told.
     pub(super) fn hand_over(&mut self, out: PendingCommit) {
+        let changed = out.changed_monitors();
         let summaries = self.summaries.drain(..);
         out.hand_over(&self.context, || {
             for (id, summary) in summaries {
@@ -381,6 +391,12 @@ impl Owner {
                 }
             }
         });
+        // Incidents also open in the commits of a start, which do not evaluate dependencies.
+        for &(_, id) in changed.keys() {
+            self.dependents.watch(id);
+        }
+        let verified = |id| self.kept.contains_key(&id).then(Verified::default);
+        dependencies::publish(&self.context, changed, verified);
     }
 
     /// The fleet owner keeps the system incident of our own downtime.

@@ -54,6 +54,7 @@ impl Owner {
                 self.summaries.retain(|(id, _)| *id != monitor);
                 if let Some(gone) = self.monitors.remove(&monitor) {
                     let project = self.context.projects.get(gone.monitor.project);
+                    self.unpublished.push((project.id, monitor));
                     project.statuses.remove(monitor);
                     project.readings.remove(monitor);
                     out.changes

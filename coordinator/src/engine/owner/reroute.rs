@@ -59,6 +59,7 @@ impl Owner {
                 self.reroutes.add(id);
                 continue;
             }
+            drop(directory);
             watched.state.refresh_incident(now);
             let (open, notify) = (watched.state.incident(), &watched.monitor.spec.notify);
             if let Some(committed) = out.reroute(&self.context, routing, open, notify, now) {

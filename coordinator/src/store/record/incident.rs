@@ -16,7 +16,9 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 
 use super::pb::incident::Subject as SubjectMessage;
-use super::{Invalid, Stored, id, millis, pb, project, raw, region, required, time, word};
+use super::{
+    Invalid, Stored, dependencies, id, millis, pb, project, raw, region, required, time, word,
+};
 
 impl Stored for Incident {
     type Message = pb::Incident;
@@ -54,6 +56,7 @@ impl Stored for Incident {
                 true => 0,
                 false => self.scheduled.reroutes.saturating_add(1),
             },
+            dependencies: dependencies::to_message(&self.scheduled.dependencies),
         }
     }
 
@@ -99,6 +102,7 @@ impl Stored for Incident {
                     .collect::<Result<_, _>>()?,
                 reroutes: m.reroutes.saturating_sub(1),
                 is_missing: m.reroutes == 0,
+                dependencies: dependencies::from_message(m.dependencies.unwrap_or_default())?,
             }),
         })
     }

@@ -12,6 +12,7 @@ use vigilmon_proto::store::v1 as pb;
 
 mod account;
 mod channel;
+mod dependencies;
 mod fleet;
 mod heartbeat;
 mod history;

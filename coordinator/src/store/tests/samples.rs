@@ -14,9 +14,9 @@ use vigilmon_common::id::{
     WarningId,
 };
 use vigilmon_common::incident::{
-    AgentEvidence, Evidence, Incident, IncidentLog, IncidentStatus, Latest, MonitorFacts,
-    NotifiedChannel, RegionEvidence, Resolution, Scheduled, ScheduledKind, ScheduledRow, Scope,
-    Standing, Subject, Transition, TransitionKind, UpSpans,
+    AgentEvidence, Confirmation, Dependencies, Evidence, Hold, HoldPhase, Incident, IncidentLog,
+    IncidentStatus, Latest, MonitorFacts, NotifiedChannel, RegionEvidence, Resolution, Scheduled,
+    ScheduledKind, ScheduledRow, Scope, Standing, Subject, Transition, TransitionKind, UpSpans,
 };
 use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
 use vigilmon_common::monitor::{Meaning, Monitor, Severity};
@@ -208,6 +208,29 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             .to_vec(),
             reroutes: 2,
             is_missing: false,
+            dependencies: Dependencies {
+                dependents: 4,
+                confirmed_seq: 1,
+                confirmation: Some(Confirmation {
+                    since: DAY_START,
+                    name: "db".to_owned(),
+                }),
+                holds: [
+                    HoldPhase::Down,
+                    HoldPhase::Grace(DAY_START),
+                    HoldPhase::Recheck(DAY_START),
+                    HoldPhase::Released(DAY_START),
+                ]
+                .map(|phase| Hold {
+                    ancestor: MonitorId::from_bytes([9; 16]),
+                    name: "router".to_owned(),
+                    channels: [channel_id(1)].into(),
+                    escalation: [channel_id(2)].into(),
+                    phase,
+                    interruptions: 1,
+                })
+                .to_vec(),
+            },
         }),
         transitions: vec![transition],
         up_spans: Box::new(UpSpans {

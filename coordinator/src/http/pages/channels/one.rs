@@ -87,7 +87,10 @@ fn waits(waiting: &Waiting) -> Delivery {
     let row = &waiting.row;
     Delivery {
         what: what(&waiting.subject, &row.event),
-        at: When::until(row.next_at),
+        at: match row.is_held_by_dependency() {
+            true => When::ago(row.created_at),
+            false => When::until(row.next_at),
+        },
         attempt: row.attempts,
         result: "waiting",
         details: Some(row.last_error.clone())

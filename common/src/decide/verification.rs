@@ -1,0 +1,222 @@
+//! Checks on request, for dependencies: is an ancestor down too, and is a dependent still down?
+//!
+//! A verification requests checks from all agents and completes once their results settle the
+//! question, or at a deadline. It decides nothing: a failed check starts an ordinary
+//! [round](super::rounds). One verification runs at a time, and requests that arrive meanwhile
+//! share the next one.
+
+use std::time::Duration;
+
+use super::rounds::check_now;
+use super::rules::{self, SPACING};
+use super::voter::{Streak, Vote, Voter};
+use super::{Activity, Effect, MonitorState, Status, WARM_UP};
+use crate::id::AgentId;
+use crate::result::{CheckResult, Run};
+use crate::time::Time;
+
+/// The verifications of one monitor.
+#[derive(Clone, Debug)]
+pub(super) struct Verification {
+    /// The start of the latest one.
+    started: Time,
+    /// The start of the latest one that has completed.
+    verified_at: Time,
+    running: Option<Checks>,
+    is_wanted: bool,
+}
+
+#[derive(Clone, Debug)]
+struct Checks {
+    nonce: u64,
+    /// How many each agent runs.
+    count: u32,
+    requested: Vec<AgentId>,
+    answered: Vec<AgentId>,
+    deadline: Time,
+}
+
+/// What the results of a verification show so far.
+#[derive(Default)]
+struct Progress {
+    /// Regions that are down, or may turn out to be.
+    suspect: u8,
+    /// Regions that new results show to be down.
+    failing: u8,
+    /// Whether any new result is a failure.
+    has_failure: bool,
+    /// Whether a result is outstanding, or a recovery needs further ones.
+    is_incomplete: bool,
+}
+
+impl Verification {
+    pub(super) fn next_wake(&self) -> Option<Time> {
+        match &self.running {
+            Some(checks) => Some(checks.deadline),
+            None => self.is_wanted.then(|| self.started + SPACING),
+        }
+    }
+
+    pub(super) fn clock_set(&mut self, by_millis: i64) {
+        self.started = self.started.moved(by_millis);
+        self.verified_at = self.verified_at.moved(by_millis);
+        if let Some(checks) = &mut self.running {
+            checks.deadline = checks.deadline.moved(by_millis);
+        }
+    }
+
+    /// Records an answer, which need not be conclusive.
+    pub(super) fn record(&mut self, result: &CheckResult) {
+        if let Some(checks) = &mut self.running
+            && matches!(result.run, Run::Asked { nonce, .. } if nonce == checks.nonce)
+            && !checks.answered.contains(&result.agent)
+        {
+            checks.answered.push(result.agent);
+        }
+    }
+}
+
+impl MonitorState {
+    /// The start of the last completed verification. See [`super::Input::Verify`].
+    #[must_use]
+    pub fn verified_at(&self) -> Time {
+        let verification = self.verification.as_ref();
+        verification.map_or(Time::EPOCH, |it| it.verified_at)
+    }
+
+    /// Whether a verification is running or about to start.
+    #[must_use]
+    pub fn is_verifying(&self) -> bool {
+        let verification = self.verification.as_ref();
+        verification.is_some_and(|it| it.next_wake().is_some())
+    }
+
+    /// Until when the open incident counts as an outage for the monitor's dependents. An unknown
+    /// monitor holds no notifications, except while it collects votes after a start or an edit.
+    #[must_use]
+    pub fn known_until(&self) -> Time {
+        match self.status {
+            Status::Unknown => self.votes_reset_at.map_or(Time::EPOCH, |at| at + WARM_UP),
+            Status::Up | Status::Degraded | Status::Down | Status::Paused => Time::FAR_FUTURE,
+        }
+    }
+
+    pub(super) fn request_verification(&mut self, since: Time) {
+        let verification = self.verification.get_or_insert_with(|| {
+            Box::new(Verification {
+                started: Time::EPOCH,
+                verified_at: Time::EPOCH,
+                running: None,
+                is_wanted: false,
+            })
+        });
+        verification.is_wanted |= since > verification.started;
+    }
+
+    /// Completes the running verification if possible, and starts the next one when it is due.
+    pub(super) fn advance_verification(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        let Some(mut verification) = self.verification.take_if(|it| it.next_wake().is_some())
+        else {
+            return;
+        };
+        self.continue_checks(&mut verification, now, effects);
+        if verification.running.is_none() && verification.next_wake().is_some_and(|at| at <= now) {
+            verification.is_wanted = false;
+            verification.started = now;
+            verification.running = Some(Checks {
+                nonce: self.next_nonce(now),
+                count: self.incident().map_or(1, |_| self.rules.successes),
+                requested: Vec::new(),
+                answered: Vec::new(),
+                deadline: now,
+            });
+            self.continue_checks(&mut verification, now, effects);
+        }
+        self.verification = Some(verification);
+    }
+
+    fn continue_checks(
+        &self,
+        verification: &mut Verification,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        let started = verification.started;
+        let Some(checks) = &mut verification.running else {
+            return;
+        };
+        let progress = self.progress(checks, started, now);
+        let mut allowed = rules::round(self.rules.timeout, checks.count);
+        if progress.has_failure && !self.is_known_down() {
+            allowed += rules::round(self.rules.timeout, self.rules.failures);
+        }
+        checks.deadline = checks.deadline.max(started + allowed);
+        if now >= checks.deadline || self.is_settled_by(&progress) {
+            verification.verified_at = started;
+            verification.running = None;
+            return;
+        }
+        for voter in &self.voters {
+            if !voter.can_be_asked() {
+                // It gets the request again if it reconnects.
+                checks.requested.retain(|agent| *agent != voter.agent);
+            } else if !checks.requested.contains(&voter.agent) {
+                checks.requested.push(voter.agent);
+                effects.push(check_now(
+                    voter.agent,
+                    checks.nonce,
+                    checks.count,
+                    Duration::ZERO,
+                ));
+            }
+        }
+    }
+
+    fn is_settled_by(&self, progress: &Progress) -> bool {
+        let quorum = self.rules.quorum;
+        if self.activity != Activity::Active || self.durable.muted_until_not_down {
+            return true;
+        }
+        if self.is_known_down() {
+            return quorum.is_met(progress.failing) || !progress.is_incomplete;
+        }
+        let may_resolve =
+            self.incident().is_some() && progress.failing == 0 && progress.is_incomplete;
+        !may_resolve && !quorum.is_met(progress.suspect)
+    }
+
+    fn progress(&self, checks: &Checks, started: Time, now: Time) -> Progress {
+        // After a start, all agents count as lost until they reconnect.
+        let is_starting = self.before_start.is_some() && self.is_starting(now);
+        let is_expected = |voter: &Voter| {
+            voter.assigned && !voter.is_blind() && (voter.lost.is_none() || is_starting)
+        };
+        let mut progress = Progress::default();
+        for (place, region) in self.regions.iter().enumerate() {
+            if region.abstains {
+                continue;
+            }
+            let (mut total, mut suspect, mut failing) = (0_usize, 0, 0);
+            for voter in self.voters_in(place) {
+                let streak = voter.streak.as_ref();
+                let has_answered = checks.answered.contains(&voter.agent)
+                    || streak.is_some_and(|streak| streak.started >= started);
+                if has_answered {
+                    let is_down = streak.is_some_and(Streak::is_down);
+                    total += usize::from(streak.is_some());
+                    suspect += usize::from(is_down);
+                    failing += usize::from(is_down);
+                    progress.is_incomplete |= !is_down && voter.vote == Some(Vote::Down);
+                } else if is_expected(voter) {
+                    total += 1;
+                    suspect += 1;
+                    progress.is_incomplete = true;
+                }
+            }
+            progress.suspect += u8::from(suspect * 2 > total);
+            progress.failing += u8::from(failing * 2 > total);
+            progress.has_failure |= failing > 0;
+        }
+        progress
+    }
+}

@@ -1,0 +1,81 @@
+//! An incident's record of the ancestors that hold its notifications. The rules are in
+//! [`crate::notify::dependencies`].
+
+use std::collections::BTreeSet;
+
+use crate::id::{ChannelId, MonitorId};
+use crate::time::Time;
+
+/// How dependencies affect the notifications of an incident. Empty for a monitor without any.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Dependencies {
+    /// How many monitors and heartbeats depend on the incident's subject, directly or not.
+    pub dependents: u32,
+    /// The transition for which the ancestors were last checked. 0 if the next failure needs a check.
+    pub confirmed_seq: u32,
+    /// Present while the notifications wait for checks of the ancestors.
+    pub confirmation: Option<Confirmation>,
+    /// At most one for each ancestor, root causes first.
+    pub holds: Vec<Hold>,
+}
+
+/// A wait for the confirmation checks of the ancestors.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Confirmation {
+    /// Checks that started earlier do not count.
+    pub since: Time,
+    /// The name of one ancestor whose checks are outstanding.
+    pub name: String,
+}
+
+/// The effect of one ancestor's outage on an incident.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Hold {
+    /// The ancestor.
+    pub ancestor: MonitorId,
+    /// Its last known name.
+    pub name: String,
+    /// The channels that receive the ancestor's incident.
+    pub channels: BTreeSet<ChannelId>,
+    /// The channels of the ancestor's remaining escalation steps.
+    pub escalation: BTreeSet<ChannelId>,
+    /// How far the hold has progressed.
+    pub phase: HoldPhase,
+    /// How often the ancestor failed again between its recovery and the release.
+    pub interruptions: u32,
+}
+
+/// The phases of a hold, in their usual order.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum HoldPhase {
+    /// The ancestor is down.
+    Down,
+    /// The ancestor has recovered, and the dependent has until this time to follow.
+    Grace(Time),
+    /// The hold ends after a check of the dependent that starts at this time or later.
+    Recheck(Time),
+    /// The hold ended at this time.
+    Released(Time),
+}
+
+impl Hold {
+    /// Whether it still holds notifications, provided that the incident is open.
+    #[must_use]
+    pub const fn is_active(&self) -> bool {
+        !matches!(self.phase, HoldPhase::Released(_))
+    }
+}
+
+impl Dependencies {
+    /// Shifts the running timers after a change of the wall clock.
+    pub(crate) fn clock_set(&mut self, by_millis: i64) {
+        if let Some(confirmation) = &mut self.confirmation {
+            confirmation.since = confirmation.since.moved(by_millis);
+        }
+        for hold in &mut self.holds {
+            if let HoldPhase::Grace(at) | HoldPhase::Recheck(at) = &mut hold.phase {
+                *at = at.moved(by_millis);
+            }
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! Holds the notifications of a monitor or heartbeat while one of its ancestors is down.
+//!
+//! # The rules
+//! - Holding is per channel. A channel is held only if it receives the ancestor's incident
+//!   ([`Outage`]), so a dependency never hides an outage from it.
+//! - A new failure first waits for confirmation checks of all ancestors that are not known to be down.
+//! - After the ancestor recovers, the dependent gets a grace period and is then checked again. If the
+//!   ancestor stops holding for another reason, there is no grace period.
+//! - A flapping ancestor interrupts the grace period at most [`INTERRUPTIONS_MAX`] times.
+//!
+//! [`update`] records all of this in the incident. Planning reads only that record, through
+//! [`holder`], and a held row waits in the outbox as it does in a silence.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::decide::Constants;
+use crate::id::{ChannelId, MonitorId};
+use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
+use crate::notify::matching::StepPick;
+use crate::notify::row::{Purpose, Row};
+use crate::notify::silenced::later;
+use crate::time::Time;
+
+mod outage;
+
+pub use outage::Outage;
+
+/// How often an ancestor that fails again can cancel the grace period of one incident.
+pub const INTERRUPTIONS_MAX: u32 = 2;
+/// Failures this close together share a round of confirmation checks.
+const COALESCE: Duration = Duration::from_secs(1);
+/// A held row is evaluated as soon as its hold changes. This interval is only a safeguard.
+const REEVALUATE_AFTER: Duration = Duration::from_mins(10);
+/// Starts the `last_error` of a held row.
+pub(super) const HELD_BY: &str = "held by dependency ";
+
+/// The current state of one ancestor.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Ancestor {
+    /// Its ID.
+    pub id: MonitorId,
+    /// Its name.
+    pub name: String,
+    /// Its current or latest outage. `None` while it is unknown or paused.
+    pub outage: Option<Outage>,
+    /// When its last completed confirmation checks started. `None` for a heartbeat.
+    pub verified_at: Option<Time>,
+}
+
+/// The result of [`update`].
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Update {
+    /// The incident's new record.
+    pub dependencies: Dependencies,
+    /// The ancestors to check, each with the earliest start of a check that counts.
+    pub confirm: Vec<(MonitorId, Time)>,
+    /// Whether the dependent must be checked now.
+    pub recheck: bool,
+}
+
+/// The notifications that are held under the same conditions.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Kind {
+    /// The first notification of an incident, or of its becoming global.
+    Opening,
+    /// An escalation step or a reminder.
+    FollowUp,
+}
+
+/// The ancestor that holds a notification.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Holder<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Whether it is being checked, as opposed to being down or having just recovered.
+    pub is_confirming: bool,
+}
+
+impl fmt::Display for Holder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let why = match self.is_confirming {
+            true => "confirmation checks",
+            false => "outage",
+        };
+        write!(f, "{HELD_BY}`{}` ({why})", self.name)
+    }
+}
+
+/// Brings the record of an open incident up to date. Call it before planning any notification of the
+/// incident, when an ancestor changes, and as time passes.
+///
+/// `ancestors` lists root causes first. `verified_at` is the start of the dependent's own last
+/// completed recheck, and `None` for a heartbeat.
+#[must_use]
+pub fn update(
+    incident: &Incident,
+    ancestors: &[&Ancestor],
+    verified_at: Option<Time>,
+    constants: &Constants,
+    now: Time,
+) -> Update {
+    let mut record = incident.scheduled.dependencies.clone();
+    let confirm = confirm(&mut record, incident, ancestors, constants, now);
+    let mut dependent = Dependent {
+        incident,
+        verified_at,
+        grace: constants.dependency_grace,
+        now,
+        recheck: false,
+    };
+    let mut former = std::mem::take(&mut record.holds);
+    for ancestor in ancestors {
+        let place = former.iter().position(|hold| hold.ancestor == ancestor.id);
+        let known = place.map(|place| former.remove(place));
+        if let Some(mut hold) = known.or_else(|| dependent.new_hold(ancestor)) {
+            hold.name.clone_from(&ancestor.name);
+            dependent.advance(&mut hold, ancestor.outage.as_ref());
+            record.holds.push(hold);
+        }
+    }
+    // These are no longer ancestors.
+    for mut hold in former {
+        dependent.advance(&mut hold, None);
+        record.holds.push(hold);
+    }
+    Update {
+        dependencies: record,
+        confirm,
+        recheck: dependent.recheck,
+    }
+}
+
+/// Starts, continues or ends the wait for confirmation checks. Returns the checks to request.
+fn confirm(
+    record: &mut Dependencies,
+    incident: &Incident,
+    ancestors: &[&Ancestor],
+    constants: &Constants,
+    now: Time,
+) -> Vec<(MonitorId, Time)> {
+    // A flapping monitor fails again without a transition.
+    let is_failing = incident.up_since().is_none() && !ancestors.is_empty();
+    let scoped = incident.last_scoped().filter(|_| is_failing);
+    let seq = scoped.map_or(0, |transition| transition.seq);
+    let is_new = std::mem::replace(&mut record.confirmed_seq, seq) != seq && seq != 0;
+    let since = match record.confirmation.take() {
+        _ if is_new => incident.started_at.max(now - COALESCE).min(now),
+        Some(confirmation) => confirmation.since.min(now),
+        None => return Vec::new(),
+    };
+    if now >= since + constants.dependency_confirmation_max {
+        return Vec::new();
+    }
+    let mut checks = Vec::new();
+    for ancestor in ancestors {
+        // A heartbeat cannot be checked, but its incident may be opening in the same commit.
+        let is_outstanding = ancestor.verified_at.map_or(is_new, |at| at < since);
+        if is_outstanding && !ancestor.outage.as_ref().is_some_and(Outage::is_ongoing) {
+            checks.extend(ancestor.verified_at.map(|_| (ancestor.id, since)));
+            record.confirmation.get_or_insert_with(|| Confirmation {
+                since,
+                name: ancestor.name.clone(),
+            });
+        }
+    }
+    checks
+}
+
+/// The incident whose holds are being updated.
+struct Dependent<'a> {
+    incident: &'a Incident,
+    verified_at: Option<Time>,
+    grace: Duration,
+    now: Time,
+    recheck: bool,
+}
+
+impl Dependent<'_> {
+    fn new_hold(&self, ancestor: &Ancestor) -> Option<Hold> {
+        let outage = ancestor.outage.as_ref().filter(|it| it.has_channels())?;
+        let phase = match outage.recovered_at {
+            None => HoldPhase::Down,
+            // The failure began during the outage, but took longer to confirm.
+            Some(at) if self.incident.started_at < at && self.now < at + self.grace => {
+                HoldPhase::Grace(at + self.grace)
+            }
+            Some(_) => return None,
+        };
+        Some(Hold {
+            ancestor: ancestor.id,
+            name: ancestor.name.clone(),
+            channels: outage.channels.clone(),
+            escalation: outage.escalation.clone(),
+            phase,
+            interruptions: 0,
+        })
+    }
+
+    /// Moves a hold through all phases that are over.
+    fn advance(&mut self, hold: &mut Hold, outage: Option<&Outage>) {
+        let now = self.now;
+        let is_up = self.incident.up_since().is_some();
+        if is_up {
+            hold.interruptions = 0;
+        }
+        if let Some(outage) = outage.filter(|it| it.is_ongoing() && it.has_channels())
+            && hold.interruptions <= INTERRUPTIONS_MAX
+        {
+            let is_interrupted = hold.is_active() && hold.phase != HoldPhase::Down;
+            hold.interruptions += u32::from(is_interrupted);
+            if hold.interruptions <= INTERRUPTIONS_MAX {
+                hold.phase = HoldPhase::Down;
+                hold.channels.clone_from(&outage.channels);
+                hold.escalation.clone_from(&outage.escalation);
+                return;
+            }
+        }
+        if hold.phase == HoldPhase::Down {
+            self.recheck = true;
+            hold.phase = match outage.and_then(|it| it.recovered_at) {
+                Some(_) => HoldPhase::Grace(now + self.grace),
+                None => HoldPhase::Recheck(now),
+            };
+        }
+        // The limits on `until` and `since` apply if the clock was set back.
+        if let HoldPhase::Grace(until) = hold.phase {
+            hold.phase = match now < until {
+                true => HoldPhase::Grace(until.min(now + self.grace)),
+                false => HoldPhase::Recheck(now),
+            };
+        }
+        if let HoldPhase::Recheck(since) = hold.phase {
+            let since = since.min(now);
+            let is_checked = self.verified_at.is_none_or(|at| at >= since);
+            self.recheck |= !is_checked;
+            // A flapping monitor that is up for now must not be reported as down.
+            hold.phase = match is_checked && !is_up {
+                true => HoldPhase::Released(now),
+                false => HoldPhase::Recheck(since),
+            };
+        }
+    }
+}
+
+/// The ancestor that holds an open incident's notifications of this kind to a channel, if any.
+#[must_use]
+pub fn holder(incident: &Incident, channel: ChannelId, kind: Kind) -> Option<Holder<'_>> {
+    holder_in(&incident.scheduled.dependencies, channel, kind)
+}
+
+fn holder_in(record: &Dependencies, channel: ChannelId, kind: Kind) -> Option<Holder<'_>> {
+    let mut active = record.holds.iter().filter(|hold| hold.is_active());
+    let hold = active.find(|hold| covers(hold, channel, kind));
+    let down = hold.map(|hold| (&hold.name, false));
+    let confirming = record.confirmation.as_ref().map(|it| (&it.name, true));
+    down.or(confirming).map(|(name, is_confirming)| Holder {
+        name,
+        is_confirming,
+    })
+}
+
+fn covers(hold: &Hold, channel: ChannelId, kind: Kind) -> bool {
+    hold.channels.contains(&channel)
+        || (kind == Kind::FollowUp && hold.escalation.contains(&channel))
+}
+
+/// Whether replacing the incident's record with `record` ends or changes the hold on a waiting row.
+#[must_use]
+pub fn affects_held_rows(incident: &Incident, record: &Dependencies) -> bool {
+    incident.scheduled.rows.iter().any(|row| {
+        let kind = match row.kind {
+            ScheduledKind::Held => Kind::Opening,
+            ScheduledKind::Step | ScheduledKind::Reminder(_) => Kind::FollowUp,
+        };
+        let before = holder(incident, row.channel, kind);
+        before.is_some() && before != holder_in(record, row.channel, kind)
+    })
+}
+
+/// When the last hold ended that delayed an escalation step or the first notification of its route.
+pub(super) fn released_at(incident: &Incident, step: &StepPick<'_>) -> Option<Time> {
+    let delayed = |hold: &&Hold| {
+        covers(hold, step.channel, Kind::FollowUp)
+            || step.route.to.iter().any(|to| hold.channels.contains(to))
+    };
+    let holds = incident.scheduled.dependencies.holds.iter();
+    let releases = holds.filter(delayed).filter_map(|hold| match hold.phase {
+        HoldPhase::Released(at) => Some(at),
+        HoldPhase::Down | HoldPhase::Grace(_) | HoldPhase::Recheck(_) => None,
+    });
+    releases.max()
+}
+
+/// Makes a row wait for an ancestor.
+pub(super) fn hold(row: Row, by: Holder<'_>, now: Time) -> Row {
+    let purpose = match row.purpose {
+        Purpose::Notice => Purpose::Held,
+        Purpose::Fallback(_) | Purpose::Step | Purpose::Held | Purpose::Reminder(_) => row.purpose,
+    };
+    Row {
+        purpose,
+        last_error: by.to_string(),
+        ..later(row, now + REEVALUATE_AFTER)
+    }
+}
+
+#[cfg(test)]
+mod tests;

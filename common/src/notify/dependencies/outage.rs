@@ -1,0 +1,94 @@
+//! Determines which channels receive an ancestor's incident.
+
+use std::collections::BTreeSet;
+
+use crate::id::ChannelId;
+use crate::incident::{Incident, IncidentStatus, Resolution, ScheduledKind, Scope};
+use crate::notify::channel::event;
+use crate::notify::matching::{Case, Picker, asks_for, picks, silenced};
+use crate::notify::routing::Routing;
+use crate::notify::steps;
+use crate::time::Time;
+
+/// The global incident of an ancestor, as far as it affects the dependents.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Outage {
+    /// When the ancestor recovered, if it has. A flapping monitor recovers before its incident ends.
+    pub recovered_at: Option<Time>,
+    /// The channels that were notified of the incident, or are about to be.
+    pub channels: BTreeSet<ChannelId>,
+    /// The channels of its remaining escalation steps.
+    pub escalation: BTreeSet<ChannelId>,
+}
+
+impl Outage {
+    /// Returns `None` if the incident is not global, or has ended without a recovery.
+    #[must_use]
+    pub fn of(incident: &Incident, routing: &Routing, now: Time) -> Option<Self> {
+        if incident.scope != Scope::Global {
+            return None;
+        }
+        let recovered_at = match incident.resolution {
+            None => incident.up_since(),
+            Some(Resolution::Recovered | Resolution::Refuted) => Some(incident.resolved_at?),
+            Some(
+                Resolution::Unobserved
+                | Resolution::Forced
+                | Resolution::Paused
+                | Resolution::Removed
+                | Resolution::Reassigned,
+            ) => return None,
+        };
+        let case = Case::of(incident);
+        let is_audible =
+            |channel: &ChannelId| silenced(&case, Some(*channel), routing, now).is_none();
+        let notified = incident.told.iter().filter(|told| told.opened);
+        let mut channels: BTreeSet<_> = notified.map(|told| told.channel).collect();
+        if recovered_at.is_none() {
+            channels.extend(upcoming(incident, routing).filter(is_audible));
+        }
+        // An acknowledgment stops the escalation, and must not start that of every dependent.
+        let escalates = incident.status == IncidentStatus::Open || !channels.is_empty();
+        let escalation = steps::still_wanted(incident, routing).into_keys();
+        Some(Self {
+            recovered_at,
+            channels,
+            escalation: escalation
+                .filter(|to| escalates && is_audible(to))
+                .collect(),
+        })
+    }
+
+    /// Whether the ancestor is still down.
+    #[must_use]
+    pub const fn is_ongoing(&self) -> bool {
+        self.recovered_at.is_none()
+    }
+
+    pub(super) fn has_channels(&self) -> bool {
+        !(self.channels.is_empty() && self.escalation.is_empty())
+    }
+}
+
+/// The channels whose opening notification is held, or has yet to be added for a new route.
+///
+/// The owners of an ancestor and of its dependents run concurrently. Without these channels, the
+/// dependents could be notified first when a silence ends or a common ancestor recovers.
+fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = ChannelId> {
+    let rows = incident.scheduled.rows.iter();
+    let held = rows.filter(|row| row.kind == ScheduledKind::Held);
+    let routed = picks(&Case::of(incident), &[], routing).into_iter();
+    let routed = routed
+        .filter(|(_, by)| matches!(by, Picker::Route(_)) && asks_for(by.events(), event::OPENED));
+    let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
+    for row in held {
+        // An acknowledgment cancels a held notification, and an entry without a number has no row.
+        if incident.status == IncidentStatus::Open && row.id != 0 {
+            channels.insert(row.channel);
+        } else {
+            channels.remove(&row.channel);
+        }
+    }
+    channels.retain(|channel| !steps::is_told(incident, *channel));
+    channels.into_iter()
+}

@@ -1,0 +1,390 @@
+//! A dependent's incident and its rows, while the state of one ancestor changes.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::incident::TransitionKind::{self, Acknowledged, Narrowed, Opened, Resolved, Widened};
+use crate::incident::{Resolution, Scope};
+use crate::notify::body::Body;
+use crate::notify::channel::Route;
+use crate::notify::message::Message;
+use crate::notify::routing::Routing;
+use crate::notify::row::RowState;
+use crate::notify::testkit::{START, channel_id, incident, route, routing, step, then};
+use crate::notify::{plan, reroute, silenced};
+use crate::silence::tests::made;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Plays the owner and the outbox for the dependent. Its own rechecks complete immediately.
+struct Scene {
+    incident: Incident,
+    routing: Routing,
+    router: Option<Ancestor>,
+    rows: Vec<Row>,
+    now: Time,
+    last_id: u64,
+}
+
+impl Scene {
+    fn new(route: Route) -> Self {
+        Self {
+            incident: incident(Scope::Global),
+            routing: routing(&[1, 2, 3], vec![route]),
+            router: Some(Ancestor {
+                id: MonitorId::from_bytes([9; 16]),
+                name: "router".to_owned(),
+                outage: None,
+                verified_at: Some(Time::FAR_FUTURE),
+            }),
+            rows: Vec::new(),
+            now: START,
+            last_id: 0,
+        }
+    }
+
+    fn router(&mut self) -> &mut Ancestor {
+        self.router.as_mut().unwrap()
+    }
+
+    fn router_fails(&mut self, channels: &[u8], escalation: &[u8]) -> &mut Self {
+        self.router().outage = Some(Outage {
+            recovered_at: None,
+            channels: channels.iter().copied().map(channel_id).collect(),
+            escalation: escalation.iter().copied().map(channel_id).collect(),
+        });
+        self.pass(0)
+    }
+
+    fn router_recovers(&mut self) -> &mut Self {
+        let now = self.now;
+        self.router().outage.as_mut().unwrap().recovered_at = Some(now);
+        self.pass(0)
+    }
+
+    fn evaluate(&self, verified_at: Time) -> Update {
+        let ancestors: Vec<_> = self.router.iter().collect();
+        let constants = Constants::default();
+        update(
+            &self.incident,
+            &ancestors,
+            Some(verified_at),
+            &constants,
+            self.now,
+        )
+    }
+
+    /// Returns whether held rows must be evaluated again.
+    fn update(&mut self) -> bool {
+        if !self.incident.is_open() {
+            return true;
+        }
+        if self.incident.transitions.is_empty() {
+            return false;
+        }
+        let record = self.evaluate(self.now).dependencies;
+        let is_affected = affects_held_rows(&self.incident, &record);
+        self.incident.scheduled.dependencies = record;
+        is_affected
+    }
+
+    fn transition(&mut self, kind: TransitionKind) -> &mut Self {
+        step(&mut self.incident, kind);
+        self.incident.transitions.last_mut().unwrap().at = self.now;
+        self.update();
+        let mut ids = || {
+            self.last_id += 1;
+            self.last_id
+        };
+        let rows = plan::plan(&mut self.incident, &[], &self.routing, self.now, &mut ids);
+        self.rows.extend(rows);
+        self.fire(true);
+        self
+    }
+
+    fn fire(&mut self, include_held: bool) {
+        let mut ids = || {
+            self.last_id += 1;
+            self.last_id
+        };
+        let (incident, now) = (&mut self.incident, self.now);
+        for row in std::mem::take(&mut self.rows) {
+            if (row.is_waiting() && row.next_at <= now) || (include_held && row.is_held()) {
+                let rows = silenced::decide(row, incident, &[], &self.routing, now, &mut ids);
+                self.rows.extend(rows);
+            } else {
+                self.rows.push(row);
+            }
+        }
+    }
+
+    fn pass(&mut self, seconds: u32) -> &mut Self {
+        let start = self.now;
+        for second in 0..=seconds {
+            self.now = start + SECOND * second;
+            let is_affected = self.update();
+            self.fire(is_affected);
+        }
+        self
+    }
+
+    /// The events that were sent to a channel, each with its second.
+    fn sent(&self, channel: u8) -> Vec<(&str, u64)> {
+        let rows = self.rows.iter().filter(|row| {
+            row.channel == channel_id(channel)
+                && row.state == RowState::Pending
+                && !row.is_waiting()
+        });
+        let mut sent: Vec<_> = rows
+            .map(|row| {
+                let event = row.event.strip_prefix("incident.").unwrap();
+                (event, row.next_at.since(START).as_secs())
+            })
+            .collect();
+        sent.sort_by_key(|(_, second)| *second);
+        sent
+    }
+}
+
+/// A dependent that has been down for a minute, behind a router that notified channel 1.
+fn held() -> Scene {
+    let mut scene = Scene::new(route(1, &[1]));
+    scene.router_fails(&[1], &[]).transition(Opened).pass(60);
+    assert_eq!(scene.sent(1), []);
+    scene
+}
+
+/// The ancestor's own incident, after these transitions.
+fn ancestor_incident(routing: &Routing, kinds: &[TransitionKind]) -> Incident {
+    let mut incident = incident(Scope::Global);
+    for kind in kinds {
+        step(&mut incident, *kind);
+        plan::plan(&mut incident, &[], routing, START, &mut || 1);
+    }
+    incident
+}
+
+/// The numbers of the outage's channels and of its escalation channels.
+fn covered(incident: &Incident, routing: &Routing, now: Time) -> Option<[Vec<u8>; 2]> {
+    let outage = Outage::of(incident, routing, now)?;
+    let sets = [outage.channels, outage.escalation];
+    Some(sets.map(|ids| ids.iter().map(|id| id.as_bytes()[0]).collect()))
+}
+
+#[test]
+fn only_the_channels_of_the_ancestor_are_held() {
+    let mut scene = Scene::new(route(1, &[1, 2]));
+    scene
+        .router_fails(&[1], &[2])
+        .transition(Opened)
+        .pass(3_600);
+    assert_eq!(scene.sent(1), []);
+    assert_eq!(scene.sent(2), [("opened", 0)]);
+    let row = scene.rows.iter().find(|row| row.is_held()).unwrap();
+    assert_eq!(row.last_error, "held by dependency `router` (outage)");
+    assert!(row.is_held_by_dependency() && !row.is_silenced());
+}
+
+#[test]
+fn a_dependent_that_recovers_in_the_grace_period_is_suppressed_without_a_resolution() {
+    let mut scene = held();
+    scene.router_recovers().pass(29).transition(Resolved);
+    let why =
+        "held by dependency `router` (outage); the incident was resolved before the hold ended";
+    let states: Vec<_> = scene.rows.iter().map(|row| row.state.clone()).collect();
+    assert_eq!(states, [RowState::Suppressed(why.to_owned())]);
+}
+
+#[test]
+fn escalation_and_reminders_count_from_the_release() {
+    let mut scene = Scene::new(Route {
+        remind: Some(SECOND * 100),
+        ..then(route(1, &[1]), &[(20, &[2])])
+    });
+    scene.router_fails(&[1], &[2]).transition(Opened).pass(600);
+    scene.router_recovers().pass(135);
+    assert_eq!(scene.sent(1), [("opened", 630), ("reminder", 730)]);
+    assert_eq!(scene.sent(2), [("opened", 650)]);
+}
+
+#[test]
+fn the_release_waits_for_a_check_after_the_grace_period() {
+    let mut scene = held();
+    let now = scene.now;
+    scene.router().outage.as_mut().unwrap().recovered_at = Some(now);
+    assert!(scene.evaluate(Time::EPOCH).recheck, "at the recovery");
+    scene.pass(29).now = now + SECOND * 30;
+    let update = scene.evaluate(now);
+    assert!(update.recheck && update.dependencies.holds[0].is_active());
+}
+
+#[test]
+fn a_channel_that_was_notified_first_gets_updates_but_no_reminders() {
+    let mut scene = Scene::new(Route {
+        remind: Some(SECOND * 100),
+        ..route(1, &[1])
+    });
+    scene.transition(Opened).pass(10).router_fails(&[1], &[]);
+    scene.pass(190).transition(Acknowledged);
+    scene.pass(10).transition(Resolved);
+    let expected = [("opened", 0), ("updated", 200), ("resolved", 210)];
+    assert_eq!(scene.sent(1), expected);
+}
+
+#[test]
+fn becoming_global_is_held_too() {
+    let mut scene = Scene::new(Route {
+        scopes: vec![Scope::Global, Scope::Regional],
+        ..route(1, &[1])
+    });
+    scene.incident = incident(Scope::Regional);
+    scene.transition(Opened).router_fails(&[1], &[]);
+    scene
+        .transition(Widened)
+        .pass(60)
+        .router_recovers()
+        .pass(60);
+    assert_eq!(scene.sent(1), [("opened", 0), ("updated", 90)]);
+}
+
+#[test]
+fn there_is_no_grace_period_without_a_recovery() {
+    let mut paused = held();
+    paused.router().outage = None;
+    assert_eq!(paused.pass(0).sent(1), [("opened", 60)]);
+    let mut removed = held();
+    removed.router = None;
+    assert_eq!(removed.pass(0).sent(1), [("opened", 60)]);
+}
+
+#[test]
+fn a_new_failure_waits_for_checks_of_the_ancestor() {
+    let mut scene = Scene::new(route(1, &[1]));
+    scene.router().verified_at = Some(START - SECOND);
+    scene.transition(Opened).pass(5);
+    let id = scene.router().id;
+    assert_eq!(scene.evaluate(START).confirm, [(id, START)]);
+    let why = "held by dependency `router` (confirmation checks)";
+    assert_eq!(scene.rows[0].last_error, why);
+    scene.router().verified_at = Some(START);
+    assert_eq!(scene.pass(0).sent(1), [("opened", 5)]);
+}
+
+#[test]
+fn the_wait_for_checks_is_limited() {
+    let mut scene = Scene::new(route(1, &[1]));
+    scene.router().verified_at = Some(Time::EPOCH);
+    scene.transition(Opened).pass(400);
+    assert_eq!(scene.sent(1), [("opened", 300)]);
+}
+
+#[test]
+fn a_flapping_ancestor_cannot_hold_forever() {
+    let mut scene = held();
+    for _ in 0..10 {
+        scene.router_recovers().pass(10);
+        scene.router_fails(&[1], &[]).pass(10);
+    }
+    // The third grace period starts after 100 seconds.
+    assert_eq!(scene.sent(1), [("opened", 130)]);
+}
+
+#[test]
+fn a_flapping_dependent_is_not_reported_while_it_is_up() {
+    let mut scene = held();
+    scene.incident.up_spans.since = Some(scene.now);
+    scene.router_recovers().pass(100);
+    assert_eq!(scene.sent(1), []);
+    scene.incident.up_spans.since = None;
+    assert_eq!(scene.pass(0).sent(1), [("opened", 160)]);
+}
+
+#[test]
+fn a_failure_that_is_confirmed_after_the_recovery_gets_the_rest_of_the_grace_period() {
+    for (started, sent) in [(5, 40), (11, 15)] {
+        let mut scene = Scene::new(route(1, &[1]));
+        scene.incident.started_at = START + SECOND * started;
+        scene.router_fails(&[1], &[]).pass(10).router_recovers();
+        scene.pass(5).transition(Opened).pass(60);
+        assert_eq!(scene.sent(1), [("opened", sent)]);
+    }
+}
+
+#[test]
+fn a_row_waits_for_both_a_silence_and_a_dependency() {
+    for (silence, sent) in [("for=1m", 150), ("for=5m", 300)] {
+        let mut scene = Scene::new(route(1, &[1]));
+        scene.routing.silences.push(made(silence, START).unwrap());
+        scene.router_fails(&[1], &[]).transition(Opened).pass(120);
+        scene.router_recovers().pass(300);
+        assert_eq!(scene.sent(1), [("opened", sent)]);
+    }
+}
+
+#[test]
+fn a_new_route_is_held_and_replaces_no_held_row() {
+    let mut scene = Scene::new(then(route(1, &[1]), &[(20, &[3])]));
+    scene
+        .router_fails(&[1, 2], &[3])
+        .transition(Opened)
+        .pass(60);
+    let added = route(2, &[2]);
+    scene.routing.routes.insert(added.id, added);
+    let rows = reroute::reroute(
+        &mut scene.incident,
+        &[],
+        &scene.routing,
+        scene.now,
+        &mut || 99,
+    );
+    let rows: Vec<_> = rows
+        .iter()
+        .map(|row| (row.channel, row.is_held_by_dependency()))
+        .collect();
+    assert_eq!(rows, [(channel_id(2), true)]);
+}
+
+#[test]
+fn an_outage_lasts_while_the_incident_is_global_or_has_recovered() {
+    let routing = routing(&[1, 2], vec![then(route(1, &[1]), &[(60, &[2])])]);
+    let both = Some([vec![1], vec![2]]);
+    for last in [Acknowledged, Resolved] {
+        let incident = ancestor_incident(&routing, &[Opened, last]);
+        assert_eq!(covered(&incident, &routing, START), both);
+    }
+    let narrowed = ancestor_incident(&routing, &[Opened, Narrowed]);
+    assert_eq!(covered(&narrowed, &routing, START), None);
+    let mut forced = ancestor_incident(&routing, &[Opened, Resolved]);
+    forced.resolution = Some(Resolution::Forced);
+    assert_eq!(covered(&forced, &routing, START), None);
+}
+
+#[test]
+fn a_silenced_ancestor_covers_its_channels_only_once_the_silence_has_ended() {
+    let mut routing = routing(&[1, 2], vec![then(route(1, &[1]), &[(60, &[2])])]);
+    routing.silences.push(made("for=1m", START).unwrap());
+    let (none, after) = (Some([vec![], vec![]]), START + SECOND * 60);
+    let incident = ancestor_incident(&routing, &[Opened]);
+    assert_eq!(covered(&incident, &routing, START), none);
+    assert_eq!(
+        covered(&incident, &routing, after),
+        Some([vec![1], vec![2]])
+    );
+    // The acknowledgment cancels the held notification.
+    let incident = ancestor_incident(&routing, &[Opened, Acknowledged]);
+    assert_eq!(covered(&incident, &routing, after), none);
+}
+
+#[test]
+fn a_notification_counts_the_dependents_if_there_are_any() {
+    let mut incident = ancestor_incident(&Routing::default(), &[Opened]);
+    let body = |incident: &Incident| Body::of_transition(incident, "").unwrap();
+    assert!(!body(&incident).to_json().contains("dependents"));
+    incident.scheduled.dependencies.dependents = 30;
+    let body = body(&incident);
+    assert!(body.to_json().contains(r#""dependents":30"#));
+    let text = Message::render(&body, &BTreeMap::new(), None).to_text();
+    assert!(text.contains("Dependents: 30 monitors depend on this one\n"));
+    let digest = Message::digest(&[body], None, None).to_text();
+    assert!(digest.contains("Down: api (30 dependents)\n"), "{digest}");
+}

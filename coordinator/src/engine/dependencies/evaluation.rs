@@ -1,0 +1,121 @@
+//! Applies the dependency rules to the incidents of one batch, and collects what follows.
+
+use std::collections::HashMap;
+
+use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::incident::{Dependencies, Incident, Subject};
+use vigilmon_common::notify::dependencies::{self, Ancestor, Outage};
+use vigilmon_common::time::Time;
+
+use crate::engine::context::EngineContext;
+use crate::engine::projects::ProjectState;
+
+/// See the module.
+#[derive(Default)]
+pub(in crate::engine) struct Evaluation {
+    /// Read once for all of their dependents. `None` for one that was just removed.
+    ancestors: HashMap<MonitorId, Option<Ancestor>>,
+    /// The dependents that must be checked.
+    pub(in crate::engine) rechecks: Vec<MonitorId>,
+    /// The incidents whose held rows must be evaluated again after the commit.
+    pub(in crate::engine) changed: Vec<IncidentId>,
+}
+
+impl Evaluation {
+    pub(super) fn forget_ancestors(&mut self) {
+        self.ancestors.clear();
+    }
+
+    /// Updates an incident before any of its notifications is planned.
+    pub(in crate::engine) fn prepare(
+        &mut self,
+        context: &EngineContext,
+        incident: &mut Incident,
+        now: Time,
+    ) {
+        let Subject::Monitor(facts) = &incident.subject else {
+            return;
+        };
+        if let Some(record) = self.evaluate(context, incident, now) {
+            incident.scheduled.dependencies = record;
+        }
+        let project = context.projects.get(facts.project);
+        let dependents = project.directory.read().dependencies().dependents(facts.id);
+        incident.scheduled.dependencies.dependents =
+            u32::try_from(dependents.len()).unwrap_or(u32::MAX);
+    }
+
+    /// Has the held rows of an incident evaluated again, because a transition may cancel them.
+    pub(in crate::engine) fn transition(&mut self, incident: &Incident) {
+        if dependencies::affects_held_rows(incident, &Dependencies::default()) {
+            self.changed.push(incident.id);
+        }
+    }
+
+    /// Returns the new record of an open incident, if it has changed.
+    pub(in crate::engine) fn evaluate(
+        &mut self,
+        context: &EngineContext,
+        incident: &Incident,
+        now: Time,
+    ) -> Option<Dependencies> {
+        let Subject::Monitor(facts) = &incident.subject else {
+            return None;
+        };
+        let project = context.projects.get(facts.project);
+        let ids = project.directory.read().dependencies().ancestors(facts.id);
+        let record = &incident.scheduled.dependencies;
+        let is_unaffected =
+            ids.is_empty() && record.holds.is_empty() && record.confirmation.is_none();
+        if is_unaffected || !incident.is_open() {
+            return None;
+        }
+        for &id in &ids {
+            let entry = self.ancestors.entry(id);
+            entry.or_insert_with(|| ancestor(context, &project, id, now));
+        }
+        let farthest_first = ids.iter().rev();
+        let ancestors: Vec<&Ancestor> = farthest_first
+            .filter_map(|id| self.ancestors.get(id)?.as_ref())
+            .collect();
+        let verified_at =
+            (!facts.is_heartbeat()).then(|| context.ancestors.get(facts.id).verified.at);
+        let update =
+            dependencies::update(incident, &ancestors, verified_at, &context.constants, now);
+        for (id, since) in update.confirm {
+            context.ancestors.request(id, since);
+        }
+        if update.recheck {
+            self.rechecks.push(facts.id);
+        }
+        if dependencies::affects_held_rows(incident, &update.dependencies) {
+            self.changed.push(incident.id);
+        }
+        (update.dependencies != *record).then_some(update.dependencies)
+    }
+}
+
+fn ancestor(
+    context: &EngineContext,
+    project: &ProjectState,
+    id: MonitorId,
+    now: Time,
+) -> Option<Ancestor> {
+    let (name, is_monitor) = {
+        let directory = project.directory.read();
+        let is_monitor = directory.monitor_by_id(id).is_some();
+        (directory.watched_name(id)?.to_string(), is_monitor)
+    };
+    // Owners publish this after the incident, which is therefore at least as recent.
+    let published = context.ancestors.get(id);
+    let incident = published
+        .incident
+        .filter(|_| now < published.verified.known_until);
+    let incident = incident.and_then(|id| project.incidents.get(id));
+    Some(Ancestor {
+        id,
+        name,
+        outage: incident.and_then(|it| Outage::of(&it, &project.routing(), now)),
+        verified_at: is_monitor.then_some(published.verified.at),
+    })
+}

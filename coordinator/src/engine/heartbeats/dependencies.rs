@@ -1,0 +1,24 @@
+//! Keeps the holds of open heartbeat incidents current.
+
+use vigilmon_common::id::MonitorId;
+
+use super::owner::Owner;
+use crate::engine::pending_commit::PendingCommit;
+
+impl Owner {
+    pub(super) fn update_dependencies(&mut self, out: &mut PendingCommit) {
+        // Heartbeats cannot be verified.
+        drop(self.dependents.take_requests());
+        let (now, monotonic) = (self.context.clock.now(), self.context.clock.monotonic());
+        let all = &self.kept;
+        let has_incident =
+            |id: MonitorId| all.get(&id).is_some_and(|it| it.state.incident().is_some());
+        for id in self.dependents.take_due(out, monotonic, has_incident) {
+            if let Some(kept) = self.kept.get_mut(&id)
+                && let Some(changed) = out.update_holds(&self.context, kept.state.incident(), now)
+            {
+                kept.state.complete(changed);
+            }
+        }
+    }
+}
