@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::heartbeat::{
     BODIES_TOTAL_MAX, FIRES_AFTER, HeartbeatDraft, HeartbeatStatus, Method, PingToken, Signal,
 };
-use vigilmon_common::id::{ChannelId, Epoch, MonitorId};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
@@ -89,12 +89,19 @@ impl Clock for TestClock {
 
 /// Keeps what it is told to send.
 #[derive(Default)]
-pub(in crate::engine) struct Calls(Mutex<Vec<Row>>);
+pub(in crate::engine) struct Calls {
+    rows: Mutex<Vec<Row>>,
+    changed_holds: Mutex<Vec<IncidentId>>,
+}
 
 #[async_trait]
 impl Notifier for Calls {
     fn added(&self, rows: Vec<Row>) {
-        self.0.lock().unwrap().extend(rows);
+        self.rows.lock().unwrap().extend(rows);
+    }
+
+    fn holds_changed(&self, incidents: Vec<IncidentId>) {
+        self.changed_holds.lock().unwrap().extend(incidents);
     }
 
     fn channel_changed(&self, _channel: &Channel) {}
@@ -432,12 +439,17 @@ impl Scene {
 
     /// Events of the rows that were made, in their order.
     pub(in crate::engine) fn told(&self) -> Vec<String> {
-        let told = self.told.0.lock().unwrap();
+        let told = self.told.rows.lock().unwrap();
         told.iter().map(|row| row.event.clone()).collect()
     }
 
     pub(in crate::engine) fn rows(&self) -> Vec<Row> {
-        self.told.0.lock().unwrap().clone()
+        self.told.rows.lock().unwrap().clone()
+    }
+
+    /// The incidents whose holds have changed since the last call.
+    pub(in crate::engine) fn take_changed_holds(&self) -> Vec<IncidentId> {
+        std::mem::take(&mut self.told.changed_holds.lock().unwrap())
     }
 
     /// The only incident, open or closed.

@@ -18,6 +18,7 @@ use super::testkit::{Scene, by, secs};
 use super::{Arrival, SESSION_QUEUE, ToAgent};
 
 mod accounts;
+mod dependencies;
 mod open_incidents;
 mod recent_history;
 mod uptime;

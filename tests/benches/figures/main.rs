@@ -10,6 +10,7 @@ mod burst;
 mod checks;
 mod cluster;
 mod decisions;
+mod dependencies;
 mod first;
 mod heartbeats;
 mod pages;
@@ -32,10 +33,11 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); 15] = [
+    let figures: [(&str, fn()); _] = [
         ("first", first::print),
         ("alerts", alerts::print),
         ("storms", storms::print),
+        ("dependencies", dependencies::print),
         ("checks", checks::print),
         ("results", results::print),
         ("decisions", decisions::print),

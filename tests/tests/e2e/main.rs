@@ -23,6 +23,7 @@ mod daemons;
 mod decisions;
 mod delivery;
 mod demo;
+mod dependency_holds;
 mod depends_on;
 mod deploy;
 mod dns;

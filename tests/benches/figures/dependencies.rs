@@ -1,0 +1,113 @@
+//! A parent and all of its dependents fail together, compared with a single monitor in the same run.
+//!
+//! `VIGILMON_BENCH_DEPENDENTS` sets the number of dependents.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::time::{Duration, Instant};
+
+use vigilmon_tests::receiver::{self, Receiver};
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
+
+use crate::given;
+
+const DEPENDENTS: u64 = 1_000;
+const HOOK: &str = "hook";
+/// Each parent fails once, because repeated outages would count as flapping.
+const RUNS: usize = 5;
+const WITHIN: Duration = Duration::from_secs(120);
+
+/// The result of one outage.
+struct Outage {
+    notifications: usize,
+    /// From the parent's first failing response to its webhook.
+    latency: Duration,
+    /// From the failure of the targets to that webhook, which includes the wait for a check.
+    detection: Duration,
+}
+
+pub(crate) fn print() {
+    let dependents = given("VIGILMON_BENCH_DEPENDENTS", DEPENDENTS) as usize;
+    let runs = (0..RUNS).map(|_| (measure(0), measure(dependents)));
+    let (single, parent): (Vec<_>, Vec<_>) = runs.unzip();
+    println!("\ndependencies, a parent with {dependents} dependents, 10 s, three regions:");
+    let notifications = parent.iter().map(|it| it.notifications).max();
+    println!(
+        "  notifications, most of {RUNS} runs: {}   (target 1)",
+        notifications.unwrap_or_default()
+    );
+    let line = |what: &str, time: fn(&Outage) -> Duration| {
+        let (single, parent) = (median(&single, time), median(&parent, time));
+        println!(
+            "  {what}: {parent:.1?}, single monitor {single:.1?}: {:.2} x   (target <= 2)",
+            parent.as_secs_f64() / single.as_secs_f64()
+        );
+    };
+    line("failure to webhook", |it| it.detection);
+    line("first failing response to webhook", |it| it.latency);
+}
+
+fn median(outages: &[Outage], time: fn(&Outage) -> Duration) -> Duration {
+    let mut times: Vec<Duration> = outages.iter().map(time).collect();
+    times.sort();
+    times[times.len() / 2]
+}
+
+fn measure(dependents: usize) -> Outage {
+    let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
+    let (parent, others) = (Target::start(), Target::start());
+    let (cli, hook) = (up.cli(), receiver.url(HOOK));
+    let secret = receiver::SECRET;
+    cli.ok(&[
+        "channel",
+        "add",
+        HOOK,
+        "--webhook",
+        &hook,
+        "--secret",
+        secret,
+    ]);
+    let text = monitors(&parent.url(), &others.url(), dependents);
+    fs::write(up.folder().join("all.yaml"), text).expect("the file can be written");
+    cli.ok(&["apply", "-f", "all.yaml"]);
+    let wait_until_all = |status: &str| {
+        wait::until_a_command_says(&format!("all monitors are {status}"), WITHIN, || {
+            let monitors = cli.rows(&["monitor", "list"]);
+            monitors.iter().all(|it| it["status"] == status)
+        });
+    };
+    wait_until_all("up");
+
+    let failed_at = Instant::now();
+    parent.behave(Behaviour::status(503));
+    others.behave(Behaviour::status(503));
+    let alert = receiver.wait_for(HOOK, "the parent's alert", WITHIN, |delivery| {
+        delivery.monitor() == "parent"
+    });
+    let hits = parent.hits();
+    let first = hits.iter().find(|hit| hit.status == 503);
+    let first = first.expect("the parent has failed").at;
+    wait_until_all("down");
+    // This gives any further notification time to arrive.
+    cli.ok(&["channel", "test", HOOK]);
+    let messages = receiver.messages(HOOK);
+    Outage {
+        notifications: messages.iter().filter(|it| it.kind() != "test").count(),
+        latency: alert.at.duration_since(first),
+        detection: alert.at.duration_since(failed_at),
+    }
+}
+
+fn monitors(parent: &str, others: &str, dependents: usize) -> String {
+    let mut text = format!("monitors:\n- name: parent\n  http:\n    url: {parent}\n  every: 10s\n");
+    for n in 0..dependents {
+        let _ = write!(
+            text,
+            "- name: service-{n}\n  http:\n    url: {others}?service={n}\n  every: 10s\n  \
+             depends_on: [parent]\n"
+        );
+    }
+    text
+}

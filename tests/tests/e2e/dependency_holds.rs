@@ -1,0 +1,68 @@
+//! Dependencies with real agents: one alert for the root cause, and no outage without an alert.
+
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::wait;
+
+use crate::scene::{HOOK, SOON, Scene};
+
+/// Adds a monitor that notices a change only through a requested check.
+fn add_hourly(scene: &Scene, name: &str, target: &Target) {
+    let url = target.url();
+    let add = ["monitor", "add", name, "--http", &url, "--every", "1h"];
+    scene.cli.ok(&add);
+    scene.wait_for_status(name, "up");
+}
+
+#[track_caller]
+fn wait_for_delivery(scene: &Scene, result: &str, detail: &str) {
+    wait::until_a_command_says(&format!("a delivery is {result}"), SOON, || {
+        let rows = scene.cli.rows(&["channel", "deliveries", HOOK]);
+        let mut rows = rows.iter();
+        rows.any(|row| row["result"] == result && row["detail"] == detail)
+    });
+}
+
+#[test]
+fn only_the_root_cause_is_notified_until_it_stops_holding() {
+    let mut scene = Scene::start();
+    let [router, web, shop] = [(); 3].map(|()| Target::start());
+    add_hourly(&scene, "router", &router);
+    scene.watch("web", &web.url(), &["--depends-on", "router"]);
+    scene.watch("shop", &shop.url(), &["--depends-on", "router"]);
+    for target in [&router, &web, &shop] {
+        target.behave(Behaviour::status(503));
+    }
+    let alert = scene.wait_for("incident.opened", "router");
+    assert_eq!(alert.body["data"]["monitor"]["dependents"], 2);
+    scene.wait_for_status("web", "down");
+    scene.wait_for_status("shop", "down");
+    let held = "held by dependency `router` (outage)";
+    wait_for_delivery(&scene, "waiting", held);
+    let table = scene.cli.ok(&["channel", "deliveries", HOOK]);
+    assert!(!table.contains("until"), "{table}");
+
+    scene.restart();
+    scene.wait_for_status("router", "down");
+    shop.behave(Behaviour::well());
+    let why = format!("{held}; the incident was resolved before the hold ended");
+    wait_for_delivery(&scene, "suppressed", &why);
+    assert_eq!(scene.told("web"), [""; 0]);
+
+    scene.cli.ok(&["monitor", "pause", "router"]);
+    scene.wait_for("incident.opened", "web");
+    assert_eq!(scene.told("shop"), [""; 0]);
+}
+
+#[test]
+fn a_dependent_of_a_healthy_monitor_is_notified() {
+    let scene = Scene::start();
+    let (router, web) = (Target::start(), Target::start());
+    add_hourly(&scene, "router", &router);
+    scene.watch("web", &web.url(), &["--depends-on", "router"]);
+    web.behave(Behaviour::status(503));
+    let alert = scene.wait_for("incident.opened", "web");
+    assert!(alert.body["data"]["monitor"].get("dependents").is_none());
+    web.behave(Behaviour::well());
+    scene.wait_for("incident.resolved", "web");
+    assert_eq!(scene.told("router"), [""; 0]);
+}
