@@ -37,6 +37,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         // Most results have none of these: they must not make every result large.
         .boxed(".vigilmon.v1.Result.observation")
         .boxed(".vigilmon.v1.Result.trace")
+        .boxed(".vigilmon.store.v1.MaintenanceRecord.kind.window")
         .emit_rerun_if_changed(false)
         .compile_fds(all)?;
     Ok(())

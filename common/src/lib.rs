@@ -25,6 +25,7 @@ pub mod id;
 pub mod identity;
 pub mod incident;
 pub mod join_token;
+pub mod maintenance;
 pub mod monitor;
 pub mod name;
 pub mod notify;

@@ -133,11 +133,12 @@ impl Silence {
         !self.is_named() && matches!(self.schedule, Schedule::Once(_))
     }
 
-    /// Whether both have the same type, reason, matchers and schedule.
+    /// Whether both have the same type, texts, matchers and schedule.
     #[must_use]
     pub fn has_same_definition(&self, other: &Self) -> bool {
         self.maintenance == other.maintenance
             && self.reason == other.reason
+            && self.announcement == other.announcement
             && self.schedule == other.schedule
             && self.has_same_matchers(other)
     }

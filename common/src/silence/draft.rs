@@ -14,6 +14,7 @@ use crate::id::{ProjectId, SilenceId};
 use crate::name::{Name, composed_values};
 use crate::notify::route::{self, RouteNames};
 use crate::problem::Problems;
+use crate::status_page::public_text;
 use crate::time::Time;
 use crate::time_input::TimeInput;
 
@@ -21,6 +22,8 @@ use crate::time_input::TimeInput;
 const LONGEST: Duration = Duration::from_hours(30 * 24);
 /// Longest reason, in characters.
 const REASON_MAX: usize = 200;
+/// Longest announcement, in characters.
+const ANNOUNCEMENT_MAX: usize = 1000;
 
 /// A silence as a user gives it; a text that is not given is empty.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +34,8 @@ pub struct SilenceDraft {
     pub name: Option<String>,
     /// Why.
     pub reason: String,
+    /// The text for status pages. When a configuration is applied, `None` keeps the stored text.
+    pub announcement: Option<String>,
     /// Monitors and heartbeats by name or id.
     pub monitors: Vec<String>,
     /// Labels that they must have.
@@ -109,6 +114,7 @@ impl SilenceDraft {
                 format!("use at most {REASON_MAX} characters"),
             );
         }
+        let announcement = self.announcement(&mut problems);
         let monitors = route::monitors(&self.monitors, names, &mut problems);
         let severity = route::words("severity", &self.severity, &mut problems);
         let channels = route::channels("channel", &self.channels, names, &mut problems);
@@ -120,6 +126,7 @@ impl SilenceDraft {
                 name,
                 time_zone: zone.iana_name().unwrap_or(TIME_ZONE_DEFAULT).to_owned(),
                 reason,
+                announcement,
                 monitors,
                 severity,
                 channels,
@@ -135,6 +142,31 @@ impl SilenceDraft {
                 Err(problems)
             }
         }
+    }
+
+    fn announcement(&self, problems: &mut Problems) -> String {
+        let given = self.announcement.as_deref().unwrap_or_default();
+        if given.trim().is_empty() {
+            return String::new();
+        }
+        if self.maintenance.is_none() {
+            problems.add(
+                "announce",
+                "only maintenance windows appear on status pages",
+                "create a maintenance window instead of a silence, or remove the announcement",
+            );
+        } else if !self.channels.is_empty() || !self.severity.is_empty() {
+            problems.add(
+                "announce",
+                "a window that is limited to channels or severities does not appear on status pages",
+                "remove the announcement, or the channels and severities",
+            );
+        }
+        public_text(given, ANNOUNCEMENT_MAX).unwrap_or_else(|error| {
+            let remedy = format!("use plain text of at most {ANNOUNCEMENT_MAX} characters");
+            problems.add("announce", error, remedy);
+            String::new()
+        })
     }
 
     /// Whether `at` includes a date.

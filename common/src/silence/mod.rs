@@ -36,6 +36,8 @@ pub struct Silence {
     pub name: Option<Name>,
     /// Why, for people.
     pub reason: String,
+    /// The text that status pages show for a maintenance window. It may be empty.
+    pub announcement: String,
     /// Monitors and heartbeats, by name.
     pub monitors: Vec<Name>,
     /// Labels that they must have.
@@ -85,6 +87,13 @@ impl Silence {
         self.windows_after(self.created_at)
             .next()
             .is_some_and(|first| first.starts_at <= now)
+    }
+
+    /// Whether uptime excludes it and status pages show it. That is the case for a maintenance window
+    /// that is not limited to some channels or severities.
+    #[must_use]
+    pub const fn is_planned_downtime(&self) -> bool {
+        self.maintenance.is_some() && self.channels.is_empty() && self.severity.is_empty()
     }
 
     /// Whether it will never hold again.

@@ -65,7 +65,7 @@ impl End {
 
 impl Schedule {
     /// The windows that end after a time, in order.
-    pub(super) fn windows_after(&self, time: Time) -> impl Iterator<Item = Window> {
+    pub(crate) fn windows_after(&self, time: Time) -> impl Iterator<Item = Window> {
         let all: Box<dyn Iterator<Item = Window>> = match self {
             Self::Once(window) => Box::new(std::iter::once(*window)),
             Self::Repeated { cron, from, end } => {
@@ -79,6 +79,14 @@ impl Schedule {
             }
         };
         all.filter(move |window| window.ends_at > time)
+    }
+
+    /// The windows that end after `time` and start no later than `until`.
+    pub(crate) fn windows_between(&self, time: Time, until: Time) -> impl Iterator<Item = Window> {
+        // A window at a skipped local time can start before the window that precedes it.
+        self.windows_after(time)
+            .take_while(move |window| window.starts_at <= until + CLOCK_CHANGE_MAX)
+            .filter(move |window| window.starts_at <= until)
     }
 }
 

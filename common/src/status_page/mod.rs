@@ -22,13 +22,16 @@ mod links;
 mod look;
 mod password;
 mod post;
+mod status;
 pub mod subscriber;
 
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};
 pub use look::{Accent, LOGO_MAX, Language, Logo, LogoKind};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
+pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
+pub use status::{PublicStatus, Standing};
 
 /// Longest name of a page.
 const SLUG_MAX: usize = 60;
@@ -95,6 +98,15 @@ impl StatusPage {
         others.any(|other| other.name == entry.name && other.group != entry.group)
     }
 
+    /// The name of an entry outside its group: prefixed with the group if it is ambiguous.
+    #[must_use]
+    pub fn label(&self, entry: &PageEntry) -> String {
+        match self.is_ambiguous(entry) && !entry.group.is_empty() {
+            true => format!("{} / {}", entry.group, entry.name),
+            false => entry.name.clone(),
+        }
+    }
+
     /// Where it is seen: at its own host name where it has one, by the scheme and port of the coordinator's
     /// public URL.
     #[must_use]
@@ -148,51 +160,6 @@ impl Slug {
 impl std::fmt::Display for Slug {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.pad(&self.0)
-    }
-}
-
-/// How an entry, or a page as a whole, stands for the public; the worse, the greater.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum PublicStatus {
-    /// It works.
-    Up,
-    /// Nobody can say, so nobody claims that it works.
-    Unknown,
-    /// It works, but slowly; or a notice says that something is wrong.
-    Degraded,
-    /// Some entries are down, not all. Of a page only.
-    Partial,
-    /// It does not work.
-    Down,
-}
-
-impl PublicStatus {
-    /// The word for it in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Up => "up",
-            Self::Unknown => "unknown",
-            Self::Degraded => "degraded",
-            Self::Partial => "partial",
-            Self::Down => "down",
-        }
-    }
-
-    /// How a page stands whose entries stand so: as its worst one, and never well while a notice is
-    /// open.
-    #[must_use]
-    pub fn of_all(entries: &[Self], has_open_notice: bool) -> Self {
-        let is_down = |one: &&Self| **one == Self::Down;
-        let worst = match entries.iter().filter(is_down).count() {
-            0 => entries.iter().copied().max().unwrap_or(Self::Unknown),
-            some if some < entries.len() => Self::Partial,
-            _ => Self::Down,
-        };
-        match has_open_notice {
-            true => worst.max(Self::Degraded),
-            false => worst,
-        }
     }
 }
 

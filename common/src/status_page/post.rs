@@ -82,6 +82,11 @@ fn is_end(post: &Post) -> bool {
 /// # Errors
 /// What is wrong with it.
 pub fn text(given: &str) -> Result<String, String> {
+    public_text(given, TEXT_MAX)
+}
+
+/// Like [`text`], with a limit of `max` characters.
+pub(crate) fn public_text(given: &str, max: usize) -> Result<String, String> {
     let text = given.replace("\r\n", "\n").replace('\r', "\n");
     let text = composed(text.trim()).into_owned();
     let count = text.chars().count();
@@ -90,8 +95,8 @@ pub fn text(given: &str) -> Result<String, String> {
         .find(|c| c.is_control() && !matches!(c, '\n' | '\t'));
     match (count, odd) {
         (0, _) => Err("is empty".to_owned()),
-        _ if count > TEXT_MAX => Err(format!(
-            "is too long ({count} characters; the limit is {TEXT_MAX})"
+        _ if count > max => Err(format!(
+            "is too long ({count} characters; the limit is {max})"
         )),
         (_, Some(odd)) => Err(format!(
             "contains the control character U+{:04X}, which cannot be displayed",

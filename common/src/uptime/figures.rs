@@ -16,17 +16,20 @@ pub struct Uptime {
     pub observed: Duration,
     /// How much of that was down.
     pub down: Duration,
-    /// Incidents that were global at some time in the span, observed or not.
+    /// The time in maintenance windows, which is never part of `observed`.
+    pub maintenance: Duration,
+    /// Incidents that were global at some time in the span outside maintenance, observed or not.
     pub outages: usize,
 }
 
 impl Uptime {
     /// Measures a span: what was observed is what ran and could be judged. All sums are of whole
-    /// milliseconds, so that no figure is above 100 % or below 0.
+    /// milliseconds, so that no figure is above 100 % or below 0. `unjudged` includes `maintenance`.
     pub(super) fn measure(
         span: Span,
         ran: &Spans,
         unjudged: &Spans,
+        maintenance: &Spans,
         down: &Spans,
         outages: usize,
     ) -> Self {
@@ -38,6 +41,7 @@ impl Uptime {
             span,
             observed: ran.covered(span) - unobserved,
             down: down.map(judged).sum(),
+            maintenance: maintenance.covered(span),
             outages,
         }
     }
@@ -68,7 +72,8 @@ pub struct Daily {
     pub periods: Vec<OutagePeriod>,
 }
 
-/// A period in which an incident was global. An incident that narrows and widens again has several.
+/// A period in which an incident was global outside maintenance. An incident has several if it narrows
+/// and widens again, or outlasts a window that began during it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct OutagePeriod {
     /// The incident.
@@ -79,6 +84,8 @@ pub struct OutagePeriod {
     pub from: Time,
     /// The end, or `None` while the period lasts.
     pub to: Option<Time>,
+    /// Whether it ended only because a maintenance window began.
+    pub is_interrupted: bool,
 }
 
 impl Daily {

@@ -4,17 +4,10 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use super::{
-    DAY, Daily, IN_MEMORY, MARK_EVERY, Mark, Marked, Outage, OutagePeriod, RUNNING_MAX, Span,
-    Spans, Timeline, Uptime, outages,
-};
+use super::{IN_MEMORY, MARK_EVERY, Mark, Marked, RUNNING_MAX, Span, Spans, UptimeAt, outages};
 use crate::id::{IncidentId, MonitorId};
 use crate::incident::{Incident, Subject};
 use crate::time::Time;
-
-/// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
-/// time of its creation, the gap does not count as observed, which would report 100% uptime.
-const CREATION_MAX: Duration = Duration::from_secs(1);
 
 /// See the module.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -29,11 +22,11 @@ pub struct UptimeLog {
 /// What is known of a monitor or heartbeat.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Past {
-    unjudged: Spans,
+    pub(super) unjudged: Spans,
     /// Since when it cannot be judged.
-    unjudged_since: Option<Time>,
+    pub(super) unjudged_since: Option<Time>,
     /// Their ends, by their begins: those of a site that goes up and down all the time are many.
-    outages: BTreeMap<(Time, IncidentId), Option<Time>>,
+    pub(super) outages: BTreeMap<(Time, IncidentId), Option<Time>>,
 }
 
 /// Whether a monitor or heartbeat can be judged now.
@@ -146,7 +139,7 @@ impl UptimeLog {
 
     /// What is to be marked of a monitor or heartbeat that stands so: that it cannot be judged any
     /// more, or can be again.
-    fn change(&self, id: MonitorId, judged: Judged, now: Time) -> Option<Mark> {
+    pub(super) fn change(&self, id: MonitorId, judged: Judged, now: Time) -> Option<Mark> {
         let known = self.past.get(&id).and_then(|past| past.unjudged_since);
         let (from, to) = match (known, judged) {
             (Some(since), Judged::Yes) => {
@@ -185,11 +178,7 @@ impl UptimeLog {
                 to: present + MARK_EVERY,
             });
         }
-        UptimeAt {
-            log: self,
-            ran,
-            now,
-        }
+        UptimeAt::new(self, ran, now)
     }
 }
 
@@ -197,206 +186,6 @@ impl Past {
     fn is_empty(&self) -> bool {
         self.unjudged.is_empty() && self.unjudged_since.is_none() && self.outages.is_empty()
     }
-}
-
-/// An [`UptimeLog`] as of a moment.
-pub struct UptimeAt<'a> {
-    log: &'a UptimeLog,
-    ran: Cow<'a, Spans>,
-    now: Time,
-}
-
-impl UptimeAt<'_> {
-    /// The figures of a monitor or heartbeat that exists since `created` and stands so now, one for
-    /// each of the spans. A span that began earlier begins with it, since nothing was promised of it
-    /// before; and none goes beyond now.
-    pub fn of<const N: usize>(
-        &self,
-        id: MonitorId,
-        created: Time,
-        judged: Judged,
-        spans: [Span; N],
-    ) -> [Uptime; N] {
-        let known = self.known(id, created, judged);
-        spans.map(|span| known.measure(span))
-    }
-
-    /// How it fared on each of the last so many days, as [`Self::of`] has it; the last one is today.
-    #[must_use]
-    pub fn daily(&self, id: MonitorId, created: Time, judged: Judged, days: u32) -> Daily {
-        let known = self.known(id, created, judged);
-        let today = self.now.floor(DAY);
-        let day = |back: u32| Span {
-            from: today - DAY * back,
-            to: today - DAY * back + DAY,
-        };
-        let whole = Span {
-            from: day(days.saturating_sub(1)).from,
-            to: self.now,
-        };
-        Daily {
-            whole: known.measure(whole),
-            days: (0..days)
-                .rev()
-                .map(|back| known.measure(day(back)))
-                .collect(),
-            outages: known.outages(whole),
-            periods: known.periods(whole),
-        }
-    }
-
-    /// When a monitor or heartbeat was up, down or unobserved within a window.
-    #[must_use]
-    pub fn timeline(&self, id: MonitorId, created: Time, judged: Judged, window: Span) -> Timeline {
-        let known = self.known(id, created, judged);
-        let window = known.promised(window);
-        let mut ran = Spans::default();
-        self.ran.within(window).for_each(|span| ran.add(span));
-        let outages = known.spans().filter(|(_, span)| is_met(*span, window));
-        Timeline {
-            ran,
-            outages: outages.collect(),
-            unjudged: known.unjudged,
-        }
-    }
-
-    fn known(&self, id: MonitorId, created: Time, judged: Judged) -> Known<'_> {
-        let now = self.now;
-        let past = self.log.past.get(&id);
-        let mut unjudged = past.map(|past| past.unjudged.clone()).unwrap_or_default();
-        let since = past.and_then(|past| past.unjudged_since);
-        let open = since.map(|from| Span { from, to: now });
-        let change = self.log.change(id, judged, now);
-        let change = change.map(|Mark { from, to, .. }| Span {
-            from,
-            to: to.unwrap_or(now),
-        });
-        let current = change.or(open);
-        current.into_iter().for_each(|span| unjudged.add(span));
-        let creation = Span {
-            from: created,
-            to: created + CREATION_MAX,
-        };
-        let first = unjudged.within(creation).next();
-        // In the millisecond of the first status, the current span is still empty.
-        if let Some(first) = first.or(current.filter(|span| span.from < creation.to)) {
-            unjudged.add(Span {
-                from: created,
-                to: first.to,
-            });
-        }
-        let mut down = Spans::default();
-        let outages = past.into_iter().flat_map(|past| &past.outages);
-        outages.for_each(|(&(from, _), to)| {
-            let to = to.unwrap_or(now);
-            down.add(Span { from, to });
-        });
-        Known {
-            at: self,
-            created,
-            past,
-            unjudged,
-            down,
-        }
-    }
-}
-
-/// What is known of a monitor or heartbeat as of a moment.
-struct Known<'a> {
-    at: &'a UptimeAt<'a>,
-    created: Time,
-    past: Option<&'a Past>,
-    unjudged: Spans,
-    down: Spans,
-}
-
-impl Known<'_> {
-    fn measure(&self, span: Span) -> Uptime {
-        let span = self.promised(span);
-        let count = count(self.spans(), span);
-        Uptime::measure(span, &self.at.ran, &self.unjudged, &self.down, count)
-    }
-
-    /// What of a span anything can be said of.
-    fn promised(&self, span: Span) -> Span {
-        let to = span.to.min(self.at.now);
-        let from = span.from.max(self.created).min(to);
-        Span { from, to }
-    }
-
-    /// When it was down, and by which incident.
-    fn spans(&self) -> impl Iterator<Item = (IncidentId, Span)> {
-        let now = self.at.now;
-        let outages = self.past.into_iter().flat_map(|past| &past.outages);
-        outages.map(move |(&(from, incident), to)| {
-            let to = to.unwrap_or(now);
-            (incident, Span { from, to })
-        })
-    }
-
-    /// The outage periods that overlap a span, oldest first.
-    fn periods(&self, span: Span) -> Vec<OutagePeriod> {
-        let mut counts: HashMap<IncidentId, usize> = HashMap::new();
-        let all = self.past.into_iter().flat_map(|past| &past.outages);
-        let numbered = all.map(|(&(from, incident), &to)| {
-            let number = counts.entry(incident).or_default();
-            *number += 1;
-            OutagePeriod {
-                incident,
-                number: *number,
-                from,
-                to,
-            }
-        });
-        numbered
-            .filter(|period| period.to.is_none_or(|to| to >= span.from))
-            .collect()
-    }
-
-    /// The outages that met a span, the newest first.
-    fn outages(&self, span: Span) -> Vec<Outage> {
-        let span = self.promised(span);
-        let mut incidents: HashMap<IncidentId, (Time, Option<Time>, Spans)> = HashMap::new();
-        for (&(from, incident), &to) in self.past.into_iter().flat_map(|past| &past.outages) {
-            let one = Span {
-                from,
-                to: to.unwrap_or(self.at.now),
-            };
-            if !is_met(one, span) {
-                continue;
-            }
-            let (begin, end, down) =
-                incidents
-                    .entry(incident)
-                    .or_insert((from, to, Spans::default()));
-            *begin = from.min(*begin);
-            *end = end.zip(to).map(|(end, to)| end.max(to));
-            down.add(one);
-        }
-        let outage = |(incident, (from, to, down)): (_, (_, _, Spans))| Outage {
-            incident,
-            from,
-            to,
-            down: down.length(),
-        };
-        let mut outages: Vec<Outage> = incidents.into_iter().map(outage).collect();
-        outages.sort_by_key(|one| std::cmp::Reverse((one.from, one.incident)));
-        outages
-    }
-}
-
-/// How many incidents were global in a span: one that narrowed and widened again is one.
-fn count(outages: impl Iterator<Item = (IncidentId, Span)>, span: Span) -> usize {
-    let met = outages.filter(|(_, one)| is_met(*one, span));
-    let mut incidents: Vec<IncidentId> = met.map(|(incident, _)| incident).collect();
-    incidents.sort_unstable();
-    incidents.dedup();
-    incidents.len()
-}
-
-/// Whether an outage was in a span, also one that was over at once.
-fn is_met(outage: Span, span: Span) -> bool {
-    outage.from < span.to && (outage.to > span.from || outage.from >= span.from)
 }
 
 /// When the next minute is to be marked.

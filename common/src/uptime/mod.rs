@@ -2,6 +2,7 @@
 //!
 //! | time                                                             | counts as  |
 //! |------------------------------------------------------------------|------------|
+//! | in a maintenance window, whatever else applies                   | maintenance |
 //! | a minute without a mark: the coordinator did not run             | unobserved |
 //! | while it could not be judged: unknown, paused, or a heartbeat not yet pinged | unobserved |
 //! | of the rest, while an incident of it was global                  | down       |
@@ -24,14 +25,16 @@ use crate::time::Time;
 mod figures;
 mod log;
 mod outage;
+mod query;
 pub mod report;
 pub mod retention;
 mod spans;
 mod timeline;
 
 pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
-pub use log::{Judged, UptimeAt, UptimeLog, next_mark, until_next_mark};
+pub use log::{Judged, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
+pub use query::UptimeAt;
 pub use spans::{Span, Spans};
 pub use timeline::{Observed, Timeline};
 

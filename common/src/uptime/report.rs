@@ -119,6 +119,8 @@ pub struct Totals {
     pub observed: Duration,
     /// The downtime.
     pub down: Duration,
+    /// The time in maintenance windows.
+    pub maintenance: Duration,
     /// The number of outages.
     pub outages: usize,
     /// The number of monitors and heartbeats with an outage.
@@ -133,6 +135,7 @@ impl Totals {
             existed: sum.existed + row.span.length(),
             observed: sum.observed + row.observed,
             down: sum.down + row.down,
+            maintenance: sum.maintenance + row.maintenance,
             outages: sum.outages + row.outages,
             affected: sum.affected + usize::from(row.outages > 0),
         })
@@ -163,6 +166,7 @@ mod tests {
             },
             observed: Duration::from_hours(observed),
             down: Duration::from_hours(down),
+            maintenance: Duration::ZERO,
             outages: usize::from(down > 0),
         }
     }

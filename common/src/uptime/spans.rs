@@ -20,7 +20,7 @@ impl Span {
         self.to.since(self.from)
     }
 
-    pub(super) fn clipped(self, window: Self) -> Self {
+    pub(crate) fn clipped(self, window: Self) -> Self {
         Self {
             from: self.from.max(window.from),
             to: self.to.min(window.to),
@@ -55,6 +55,25 @@ impl Spans {
         met.map(move |one| one.clipped(window))
     }
 
+    /// All spans, in order.
+    pub fn iter(&self) -> impl Iterator<Item = Span> {
+        self.0.iter().copied()
+    }
+
+    /// The parts of a window that it does not cover.
+    pub fn gaps(&self, window: Span) -> impl Iterator<Item = Span> {
+        let end = Span {
+            from: window.to,
+            to: window.to,
+        };
+        let mut from = window.from;
+        let gaps = self.within(window).chain([end]).map(move |covered| Span {
+            from: std::mem::replace(&mut from, covered.to),
+            to: covered.from,
+        });
+        gaps.filter(|gap| gap.from < gap.to)
+    }
+
     /// How long all of it is together.
     #[must_use]
     pub fn length(&self) -> Duration {
@@ -87,6 +106,32 @@ impl Spans {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+}
+
+impl Extend<Span> for Spans {
+    fn extend<I: IntoIterator<Item = Span>>(&mut self, spans: I) {
+        spans.into_iter().for_each(|span| self.add(span));
+    }
+}
+
+impl FromIterator<Span> for Spans {
+    fn from_iter<I: IntoIterator<Item = Span>>(spans: I) -> Self {
+        // In order, each span is appended instead of inserted.
+        let mut sorted: Vec<Span> = spans.into_iter().collect();
+        sorted.sort();
+        let mut all = Self::default();
+        all.extend(sorted);
+        all
+    }
+}
+
+impl IntoIterator for Spans {
+    type Item = Span;
+    type IntoIter = std::vec::IntoIter<Span>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
     }
 }
 

@@ -13,9 +13,14 @@ use crate::incident::{
 use crate::monitor::Severity;
 use crate::outcome::{Reason, ReasonCode};
 
+mod windows;
+
+use windows::{WindowEvent, Windows, window_event};
+
 const ID: MonitorId = MonitorId::from_bytes([1; 16]);
-/// The first second: in the middle of a minute, near the end of an hour.
-const BEGIN: u64 = 1_780_000_000 - 1_780_000_000 % 3600 + 3515;
+/// The first second: 85 s before European clocks go forward, on 2026-03-29 at 01:00 UTC.
+const BEGIN: u64 = 1_774_746_000 - CLOCK_CHANGE;
+const CLOCK_CHANGE: u64 = 85;
 
 fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
@@ -219,6 +224,7 @@ enum Event {
     Close(u64),
     /// The coordinator is away, and then waits for its agents.
     Restart(u64, u64),
+    Window(WindowEvent),
 }
 
 fn event() -> impl Strategy<Value = Event> {
@@ -230,6 +236,7 @@ fn event() -> impl Strategy<Value = Event> {
         3 => (0..20_u64).prop_map(Event::Close),
         2 => (prop_oneof![0..20_u64, 20..400_u64], 0..90_u64)
             .prop_map(|(away, waits)| Event::Restart(away, waits)),
+        5 => window_event().prop_map(Event::Window),
     ]
 }
 
@@ -237,6 +244,7 @@ fn event() -> impl Strategy<Value = Event> {
 #[derive(Default)]
 struct World {
     log: UptimeLog,
+    windows: Windows,
     stored: Vec<Mark>,
     incidents: IncidentLog,
     /// Those that are over and still in the state.
@@ -259,6 +267,10 @@ struct World {
 }
 
 impl World {
+    fn at(&self, second: u64) -> Time {
+        self.windows.at(second)
+    }
+
     fn minute(second: u64) -> u64 {
         (BEGIN + second) / 60
     }
@@ -266,7 +278,7 @@ impl World {
     fn standing(&self) -> Judged {
         match self.judged {
             true => Judged::Yes,
-            false => Judged::NotSince(at(self.unjudged_since)),
+            false => Judged::NotSince(self.at(self.unjudged_since)),
         }
     }
 
@@ -288,7 +300,7 @@ impl World {
         if self.now >= self.marks_from && self.marked_minute != Some(minute) {
             self.marked_minute = Some(minute);
             self.marks.push((self.now, self.starts));
-            let (now, all) = (at(self.now), HashMap::from([(ID, self.standing())]));
+            let (now, all) = (self.at(self.now), HashMap::from([(ID, self.standing())]));
             let marks = self.log.marks(&all, now);
             for mark in &marks {
                 // What lasted is replaced when it ends.
@@ -297,7 +309,9 @@ impl World {
                 self.stored.push(*mark);
             }
             self.log.marked(&marks, &all, now);
+            self.windows.sweep(self.now);
         }
+        self.windows.pass(self.now..self.now + 1);
         self.now += 1;
     }
 
@@ -309,7 +323,7 @@ impl World {
     fn apply(&mut self, event: &Event) {
         // When something began that is known now.
         let since = |world: &Self, ago: u64| world.now.saturating_sub(ago).max(world.settled);
-        let now = at(self.now);
+        let now = self.at(self.now);
         match *event {
             Event::Pass(seconds) => (0..seconds).for_each(|_| self.second()),
             Event::Judge(judged) => self.judge(judged),
@@ -321,7 +335,7 @@ impl World {
                     Scope::Regional
                 };
                 let number = self.incidents.next_generation();
-                let opened = incident(scope, number, at(began), now);
+                let opened = incident(scope, number, self.at(began), now);
                 self.incidents.begin(opened, None, now);
                 self.down.extend(global.then_some((began, None)));
                 self.settled = began;
@@ -342,7 +356,7 @@ impl World {
                         TransitionKind::Widened
                     }
                 };
-                self.incidents.rescoped(kind, at(since), None, now);
+                self.incidents.rescoped(kind, self.at(since), None, now);
                 self.settled = since;
                 self.known();
             }
@@ -351,7 +365,7 @@ impl World {
                 let author = Default::default();
                 let closed =
                     self.incidents
-                        .close(Resolution::Recovered, at(ended), author, None, now);
+                        .close(Resolution::Recovered, self.at(ended), author, None, now);
                 let closed = *closed.unwrap();
                 if closed.scope == Scope::Global {
                     self.down.last_mut().unwrap().1 = Some(ended);
@@ -362,10 +376,13 @@ impl World {
             }
             Event::Open(..) | Event::Rescope(_) | Event::Close(_) => {}
             Event::Restart(away, waits) => self.restart(away, waits),
+            Event::Window(event) => self.windows.apply(event, self.now),
         }
     }
 
     fn restart(&mut self, away: u64, waits: u64) {
+        self.windows.pass(self.now..self.now + away);
+        self.windows.restart();
         self.now += away;
         self.starts += 1;
         self.marks_from = self.now + waits;
@@ -393,6 +410,7 @@ impl World {
         let unjudged: Vec<_> = told.map(|one| self.unjudged(one)).collect();
         let is_observed = |second: &u64| {
             minutes.contains(&Self::minute(*second))
+                && !self.windows.covered.contains(second)
                 && !unjudged.iter().any(|spell| spell.contains(second))
         };
         (0..self.now).filter(is_observed).collect()
@@ -435,7 +453,8 @@ impl World {
 
     fn is_down(&self, second: u64) -> bool {
         let mut down = self.down.iter();
-        down.any(|(from, to)| (*from..to.unwrap_or(self.now)).contains(&second))
+        !self.windows.covered.contains(&second)
+            && down.any(|(from, to)| (*from..to.unwrap_or(self.now)).contains(&second))
     }
 }
 
@@ -444,12 +463,15 @@ proptest! {
     fn figures_are_those_of_an_account_kept_second_by_second(
         events in prop::collection::vec(event(), 1..40),
         cut in 0.0..1.0_f64,
+        is_autumn in any::<bool>(),
     ) {
-        let mut world = World { judged: true, ..World::default() };
+        let mut world = World { judged: true, windows: Windows::new(is_autumn), ..World::default() };
         events.iter().for_each(|event| world.apply(event));
         let now = world.now;
         let all = world.observed();
-        let daily = world.log.at(at(now)).daily(ID, at(0), world.standing(), 2);
+        let maintenance = |_: MonitorId| world.windows.logged(now);
+        let log = world.log.at(world.at(now)).excluding(&maintenance);
+        let daily = log.daily(ID, world.at(0), world.standing(), 2);
         let down = |parts: &mut dyn Iterator<Item = Duration>| parts.sum::<Duration>();
         prop_assert_eq!(down(&mut daily.days.iter().map(|day| day.down)), daily.whole.down);
         let real = (0..now).filter(|second| world.is_down(*second)).count();
@@ -457,17 +479,18 @@ proptest! {
         prop_assert_eq!(daily.outages.len(), daily.whole.outages);
         prop_assert_eq!(daily.uptime(2), daily.whole.uptime());
         prop_assert_eq!(daily.uptime(1), daily.days[1].uptime());
-        let [whole] = world.log.at(at(now)).of(ID, at(0), world.standing(), [daily.whole.span]);
+        let [whole] = log.of(ID, world.at(0), world.standing(), [daily.whole.span]);
         prop_assert_eq!(whole, daily.whole);
         for from in [0, (now as f64 * cut) as u64] {
-            let span = Span { from: at(from), to: at(now) };
-            let log = world.log.at(at(now));
-            let [uptime] = log.of(ID, at(0), world.standing(), [span]);
+            let span = Span { from: world.at(from), to: world.at(now) };
+            let [uptime] = log.of(ID, world.at(0), world.standing(), [span]);
             let observed = all.iter().filter(|second| **second >= from);
             let down = observed.clone().filter(|second| world.is_down(**second));
             let said = (uptime.observed, uptime.down);
             let real = (secs(observed.count() as u64), secs(down.count() as u64));
             prop_assert_eq!(said, real, "{}..{}", from, now);
+            let covered = world.windows.covered.range(from..).count();
+            prop_assert_eq!(uptime.maintenance, secs(covered as u64), "{}..{}", from, now);
         }
     }
 }

@@ -37,7 +37,6 @@ pub(crate) use door::HandedOver;
 pub(crate) use observe::ProjectSummary;
 pub use past::IncidentPlace;
 pub(crate) use recent_history::MonitorHistory;
-pub use status_pages::Standing;
 pub use uptime::{UptimeLately, Watched};
 
 use super::command::{Actor, CommandError, Object, OperatorAction, not_found, owner_of, send};

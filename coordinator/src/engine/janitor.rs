@@ -16,6 +16,7 @@ use vigilmon_common::uptime::RUNNING_MAX;
 use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
 
 use super::context::EngineContext;
+use super::maintenance;
 use super::projects::ProjectState;
 use crate::store::{Change, HistoryRecord};
 
@@ -95,6 +96,7 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
         .drop_summaries_before(trusted - FIGURES_KEPT)
         .await?;
     history.drop_marks_before(trusted - FIGURES_KEPT).await?;
+    maintenance::sweep(context, trusted - FIGURES_KEPT).await?;
     let projects = context.projects.all();
     let old = projects.iter().flat_map(|it| to_archive(it, trusted));
     let old: Vec<_> = old.collect();

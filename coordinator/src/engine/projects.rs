@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
 use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::{Problem, Problems};
@@ -20,6 +21,7 @@ use vigilmon_common::time::Time;
 use super::command::{CommandError, Object};
 use super::directory::{Directory, Index, Key, SharedDirectory};
 use super::incidents::SharedIncidents;
+use super::maintenance::SharedMaintenance;
 use super::statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses};
 use super::trust::Throttle;
 use crate::store::State;
@@ -33,6 +35,7 @@ pub(crate) struct ProjectState {
     routing: ArcSwap<Routing>,
     /// Open and recently resolved incidents, as last committed.
     pub(crate) incidents: SharedIncidents,
+    pub(crate) maintenance: SharedMaintenance,
     pub(crate) statuses: MonitorStatuses,
     pub(crate) readings: MonitorReadings,
     pub(crate) heartbeat_statuses: HeartbeatStatuses,
@@ -105,6 +108,10 @@ impl Projects {
         for incident in state.incidents.values() {
             let project = projects.get(incident.project());
             project.incidents.put(incident.clone());
+        }
+        for record in state.maintenance.values() {
+            let project = projects.get(record.project());
+            project.maintenance.apply([LogChange::Put(record.clone())]);
         }
         projects
     }
@@ -293,6 +300,7 @@ fn new_state(
         routing: ArcSwap::from_pointee(routing(&directory, url, epoch)),
         directory: SharedDirectory::new(directory),
         incidents: SharedIncidents::default(),
+        maintenance: SharedMaintenance::default(),
         statuses: MonitorStatuses::default(),
         readings: MonitorReadings::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),

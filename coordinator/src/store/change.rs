@@ -10,6 +10,7 @@ use vigilmon_common::id::{
     TokenId,
 };
 use vigilmon_common::incident::Incident;
+use vigilmon_common::maintenance::{self, LogChange};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
@@ -66,6 +67,8 @@ pub enum Change {
     RemoveRoute(RouteId),
     PutSilence(Box<Silence>),
     RemoveSilence(SilenceId),
+    /// A record of the maintenance log was saved or deleted.
+    Maintenance(LogChange),
     /// A status page was saved.
     PutStatusPage(Box<StatusPage>),
     /// A status page is gone; its posts go by [`Change::RemovePost`].
@@ -178,6 +181,8 @@ pub struct State {
     /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
     pub silences: BTreeMap<SilenceId, Silence>,
+    /// The maintenance logs of all projects.
+    pub maintenance: BTreeMap<maintenance::RecordKey, maintenance::Record>,
     /// Status pages.
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// Their posts, by number.
@@ -222,6 +227,7 @@ impl State {
             channels: BTreeMap::new(),
             routes: BTreeMap::new(),
             silences: BTreeMap::new(),
+            maintenance: BTreeMap::new(),
             status_pages: BTreeMap::new(),
             posts: BTreeMap::new(),
             subscribers: BTreeMap::new(),

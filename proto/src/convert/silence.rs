@@ -26,6 +26,7 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
         maintenance: wire.maintenance,
         name: None,
         reason: wire.reason,
+        announcement: Some(wire.announce),
         monitors: matching.monitors,
         labels: matching.labels.into_iter().collect(),
         severity,
@@ -50,6 +51,7 @@ pub fn definition_from_wire(
         maintenance: is_maintenance.then(|| wire.name.clone()),
         name: Some(wire.name).filter(|name| !is_maintenance && !name.is_empty()),
         reason: wire.reason,
+        announcement: wire.announce,
         monitors: wire.monitors,
         labels: wire.labels.into_iter().collect(),
         severity: severities(&wire.severities, problems),
@@ -73,6 +75,7 @@ pub fn definition_to_wire(
     v1::SilenceDefinition {
         name: silence.name(),
         reason: silence.reason.clone(),
+        announce: Some(silence.announcement.clone()).filter(|_| silence.maintenance.is_some()),
         monitors: silence.monitors.iter().map(ToString::to_string).collect(),
         labels: silence.labels.clone().into_iter().collect(),
         severities: silence
@@ -106,6 +109,7 @@ pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::S
         name: silence.name(),
         planned: silence.maintenance.is_some(),
         reason: silence.reason.clone(),
+        announce: silence.announcement.clone(),
         r#match: Some(v1::SilenceMatch {
             monitors: silence.monitors.iter().map(ToString::to_string).collect(),
             labels: silence.labels.clone().into_iter().collect(),

@@ -11,7 +11,7 @@ use super::{duration, span, time, timestamp};
 use crate::v1;
 
 /// The fields of [`uptime_to_json`], in the order of the CSV columns.
-const COLUMNS: [&str; 8] = [
+const COLUMNS: [&str; 9] = [
     "name",
     "since",
     "until",
@@ -20,6 +20,7 @@ const COLUMNS: [&str; 8] = [
     "observed_seconds",
     "down_seconds",
     "outages",
+    "maintenance_seconds",
 ];
 
 /// The uptime of a monitor or heartbeat in a span.
@@ -34,6 +35,7 @@ pub fn uptime_to_wire(id: MonitorId, name: &str, uptime: &Uptime) -> v1::Uptime 
         coverage_percent: uptime.coverage().map(Percent::as_f64),
         observed: Some(duration(uptime.observed)),
         down: Some(duration(uptime.down)),
+        maintenance: Some(duration(uptime.maintenance)),
         outages: u32::try_from(uptime.outages).unwrap_or(u32::MAX),
     }
 }
@@ -46,6 +48,7 @@ pub fn lately_to_wire(uptimes: &[Uptime; LATELY.len()]) -> Vec<v1::RecentUptime>
         span: (*span).to_owned(),
         uptime_percent: uptime.uptime().map(Percent::as_f64),
         coverage_percent: uptime.coverage().map(Percent::as_f64),
+        maintenance: Some(duration(uptime.maintenance)),
     });
     recent.collect()
 }
@@ -63,6 +66,7 @@ pub fn uptime_to_json(uptime: &v1::Uptime) -> Value {
         "observed_seconds": seconds_to_json(uptime.observed.as_ref().and_then(span)),
         "down_seconds": seconds_to_json(uptime.down.as_ref().and_then(span)),
         "outages": uptime.outages,
+        "maintenance_seconds": seconds_to_json(uptime.maintenance.as_ref().and_then(span)),
     })
 }
 

@@ -13,7 +13,7 @@ macro_rules! silence {
 
 #[rustfmt::skip] // one or two lines per key
 macro_rules! table {
-    ($what:literal, $name:expr) => {
+    ($what:literal, $name:expr, $announce:literal) => {
         Table {
             what: $what,
             keys: &[
@@ -33,6 +33,7 @@ macro_rules! table {
                 key("tz", TimeZone(silence!(time_zone)), "IANA time zone of `at`, `cron` and `until`")
                     .default_text("UTC"),
                 key("reason", Text(silence!(reason)), "Reason, shown with the notifications that are held"),
+                key("announce", Text(silence!(announce)), $announce),
             ],
             one_of: None,
         }
@@ -46,8 +47,13 @@ pub static SILENCE: Table<v1::SilenceDefinition> = table!(
         "name",
         Name,
         "Unique name. Without one, the silence is identified by its matchers"
-    )
+    ),
+    "Not allowed: only maintenance windows appear on status pages"
 );
 
 /// Maintenance windows.
-pub static MAINTENANCE: Table<v1::SilenceDefinition> = table!("a maintenance window", name());
+pub static MAINTENANCE: Table<v1::SilenceDefinition> = table!(
+    "a maintenance window",
+    name(),
+    "Text for status pages, at most 1,000 characters. The name and the reason stay private"
+);

@@ -29,7 +29,13 @@ pub(crate) enum SilenceCommand {
         vigilmon silence add --monitor api,shop --for 2h --reason deployment\n  \
         vigilmon silence add --channel phone --severity warning,info \\\n    \
         --at 22:00 --until 07:00 --every daily")]
-    Add(Box<AddArgs>),
+    Add {
+        #[command(flatten)]
+        args: Box<AddArgs>,
+        // Accepted so that the coordinator can explain why a silence cannot have it.
+        #[arg(long, hide = true, allow_hyphen_values = true)]
+        announce: Option<String>,
+    },
     /// List silences and maintenance windows with their next three occurrences
     List(ListArgs),
     /// End a silence and send notifications for anything that is still down
@@ -38,12 +44,14 @@ pub(crate) enum SilenceCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MaintenanceCommand {
-    /// Schedule a maintenance window that holds notifications
+    /// Schedule a maintenance window
     ///
     /// A maintenance window applies when all of its matchers match. A window without matchers
-    /// applies to all monitors, heartbeats and channels.
+    /// applies to all monitors, heartbeats and channels. It holds notifications. Without --channel
+    /// and --severity, it is also excluded from uptime and shown on status pages.
     #[command(after_help = "Examples:\n  \
-        vigilmon maintenance add db-upgrade --label team=db --at 22:00 --for 1h\n  \
+        vigilmon maintenance add db-upgrade --label team=db --at 22:00 --for 1h \\\n    \
+        --announce 'We are upgrading our database.'\n  \
         vigilmon maintenance add patch-day --monitor api --cron '30 2 * * sun' \\\n    \
         --for 1h --tz Europe/Berlin")]
     Add {
@@ -51,6 +59,9 @@ pub(crate) enum MaintenanceCommand {
         name: String,
         #[command(flatten)]
         args: Box<AddArgs>,
+        /// Text for status pages. The name and --reason stay private
+        #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+        announce: Option<String>,
     },
     /// List maintenance windows with their next three occurrences
     List(ListArgs),
@@ -115,7 +126,9 @@ pub(crate) async fn run(
     format: Format,
 ) -> Result<u8, Failure> {
     match command {
-        SilenceCommand::Add(args) => add(None, args, client, format).await,
+        SilenceCommand::Add { args, announce } => {
+            add(None, args, announce.as_deref(), client, format).await
+        }
         SilenceCommand::List(args) => Ok(print(&list("", args.all, client).await?, format)),
         SilenceCommand::Remove(Named { name }) => remove(name, client, format).await,
     }
@@ -128,8 +141,19 @@ pub(crate) async fn run_maintenance(
     format: Format,
 ) -> Result<u8, Failure> {
     match command {
-        MaintenanceCommand::Add { name, args } => {
-            add(Some(name.clone()), args, client, format).await
+        MaintenanceCommand::Add {
+            name,
+            args,
+            announce,
+        } => {
+            add(
+                Some(name.clone()),
+                args,
+                announce.as_deref(),
+                client,
+                format,
+            )
+            .await
         }
         MaintenanceCommand::List(args) => {
             let mut all = list("", args.all, client).await?;
@@ -169,6 +193,7 @@ impl Silences {
 async fn add(
     maintenance: Option<String>,
     args: &AddArgs,
+    announce: Option<&str>,
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
@@ -178,6 +203,7 @@ async fn add(
         project: client.project.clone(),
         maintenance,
         reason: text(&args.reason),
+        announce: announce.unwrap_or_default().to_owned(),
         r#match: Some(v1::SilenceMatch {
             monitors: names(&args.monitor),
             labels: flags::labels(&args.label)?,

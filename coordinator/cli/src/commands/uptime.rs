@@ -20,8 +20,8 @@ use crate::pages;
 
 /// Report the uptime of monitors and heartbeats
 ///
-/// Downtime is the duration of global incidents. Time that was not observed counts as neither up
-/// nor down. Dates are in UTC unless they include an offset or you specify --tz. A date without a
+/// Downtime is the duration of global incidents. Maintenance windows and time that was not observed
+/// count as neither up nor down. Dates are in UTC unless they include an offset or you specify --tz. A date without a
 /// time means midnight.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
@@ -91,20 +91,7 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
     .map_err(|failure| in_zone(failure, [since, until], &zone))?;
     match output.format() {
         None => output::bytes(uptimes_to_csv(&all).as_bytes()),
-        Some(Format::Table) => output::table(
-            [
-                "NAME…",
-                "UPTIME",
-                "DOWNTIME",
-                "OUTAGES",
-                "OBSERVED",
-                &format!(
-                    "SINCE ({})",
-                    local_zone::name_of(&zone).unwrap_or(local_zone::LOCAL)
-                ),
-            ],
-            all.iter().map(|uptime| row(uptime, &zone)).collect(),
-        ),
+        Some(Format::Table) => print_table(&all, &zone),
         Some(format) => output::data(format, &all.iter().map(uptime_to_json).collect::<Value>()),
     }
     let lacks_offset = |moment: Option<Moment>| matches!(moment, Some(Moment::Civil(_)));
@@ -132,6 +119,33 @@ fn in_zone(mut failure: Failure, times: [Option<Time>; 2], zone: &TimeZone) -> F
         }
     }
     failure
+}
+
+/// The maintenance column is omitted if it would be empty, which leaves more room for names.
+fn print_table(all: &[v1::Uptime], zone: &TimeZone) {
+    let zone_name = local_zone::name_of(zone).unwrap_or(local_zone::LOCAL);
+    let since = format!("SINCE ({zone_name})");
+    let head = ["NAME…", "UPTIME", "DOWNTIME", "OUTAGES", "OBSERVED", &since];
+    let length = |uptime: &v1::Uptime| maintenance(uptime.maintenance.as_ref());
+    if all.iter().all(|uptime| length(uptime).is_none()) {
+        return output::table(head, all.iter().map(|uptime| row(uptime, zone)).collect());
+    }
+    let rows = all.iter().map(|uptime| {
+        let length = length(uptime).unwrap_or_else(|| "-".to_owned());
+        with_maintenance(row(uptime, zone), length)
+    });
+    output::table(with_maintenance(head, "MAINTENANCE"), rows.collect());
+}
+
+fn with_maintenance<T>(cells: [T; 6], maintenance: T) -> [T; 7] {
+    let [name, uptime, down, outages, observed, since] = cells;
+    [name, uptime, down, outages, maintenance, observed, since]
+}
+
+/// The time in maintenance windows, unless there is none.
+fn maintenance(length: Option<&prost_types::Duration>) -> Option<String> {
+    let length = format::span(length).filter(|length| !length.is_zero());
+    length.map(format::lasting)
 }
 
 fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
@@ -180,12 +194,15 @@ pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
     }
     let said = |one: &v1::RecentUptime| {
         let (span, uptime) = (&one.span, percent(one.uptime_percent));
-        match (one.uptime_percent, one.coverage_percent) {
-            (None, _) => format!("{span} not observed"),
-            (Some(_), Some(share)) if share < 100.0 => {
-                format!("{span} {uptime} ({} observed)", percent(Some(share)))
-            }
-            (Some(_), _) => format!("{span} {uptime}"),
+        let partial = one.coverage_percent.filter(|share| *share < 100.0);
+        let observed = one.uptime_percent.and(partial);
+        let observed = observed.map(|share| format!("{} observed", percent(Some(share))));
+        let excluded = maintenance(one.maintenance.as_ref()).map(|it| format!("{it} maintenance"));
+        let notes: Vec<String> = observed.into_iter().chain(excluded).collect();
+        let figure = one.uptime_percent.map_or("not observed", |_| &uptime);
+        match notes.is_empty() {
+            true => format!("{span} {figure}"),
+            false => format!("{span} {figure} ({})", notes.join(", ")),
         }
     };
     format::filled("Uptime", recent.iter().map(said), ", ")
@@ -220,6 +237,7 @@ mod tests {
             span: span.to_owned(),
             uptime_percent,
             coverage_percent,
+            maintenance: None,
         };
         let all = [
             recent("24h", Some(100.0), Some(100.0)),

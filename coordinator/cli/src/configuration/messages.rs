@@ -85,9 +85,13 @@ impl Messages {
         }
         for node in items(root.get("maintenance")) {
             let (name, window) = self.object("maintenance", node, &MAINTENANCE, problems);
-            self.wire
-                .maintenance
-                .push(v1::SilenceDefinition { name, ..window });
+            // An unset field would keep the stored text.
+            let announce = Some(window.announce.clone().unwrap_or_default());
+            self.wire.maintenance.push(v1::SilenceDefinition {
+                name,
+                announce,
+                ..window
+            });
         }
     }
 

@@ -1,9 +1,11 @@
 //! Access for anonymous readers of public status pages.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 use vigilmon_common::id::StatusPageId;
+use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::uptime::Daily;
 use vigilmon_runtime::clock::SharedClock;
 
@@ -59,6 +61,21 @@ impl StatusPageAccess {
     /// The status of each entry, or `None` for one that was deleted.
     pub(crate) fn standing(&self, public: &PublicPage) -> Vec<Option<Standing>> {
         self.project_of(public).standing(&public.page.watched())
+    }
+
+    /// The maintenance windows that are in progress or start in the next 7 days.
+    pub(crate) fn windows(&self, public: &PublicPage) -> Vec<PublicWindow> {
+        self.project_of(public).public_windows(&public.page)
+    }
+
+    /// The maintenance windows that ended in the last `period`.
+    pub(crate) fn completed_windows(
+        &self,
+        public: &PublicPage,
+        period: Duration,
+    ) -> Vec<PublicWindow> {
+        self.project_of(public)
+            .completed_windows(&public.page, period)
     }
 
     /// The daily uptime of each entry, or `None` for one that was deleted.

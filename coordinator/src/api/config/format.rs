@@ -248,6 +248,7 @@ impl ChangeList {
             Field::new("until", schedule.until),
             Field::new("tz", schedule.time_zone),
             Field::new("reason", silence.reason.clone()),
+            Field::new("announce", silence.announcement.clone()),
         ]
     }
 

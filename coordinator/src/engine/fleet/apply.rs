@@ -47,6 +47,7 @@ impl ProjectFleet<'_> {
         }
         let mut changes = plan_changes(by, &plan, self.context.clock.now());
         self.check_quotas(&changes)?;
+        self.check_maintenance_limit(plan.silences.iter().map(|save| &save.now))?;
         self.close_all(&plan.gone).await?;
         let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
         let now = self.context.clock.now();

@@ -38,6 +38,7 @@ mod clock_skew;
 mod departed;
 mod health;
 mod heartbeats;
+mod maintenance;
 mod monitors;
 mod own_downtime;
 mod ping_urls;
@@ -162,6 +163,7 @@ impl Fleet {
         mut downtime: watch::Receiver<Option<OwnDowntimes>>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
+        agents::store(self.log_stored_windows().await)?;
         // What the start found counts as news.
         downtime.mark_changed();
         let mut tick = tokio::time::interval(TICK);
@@ -251,8 +253,8 @@ pub(crate) struct ProjectFleet<'a> {
 }
 
 impl ProjectFleet<'_> {
-    /// Commits changes, with their audit entries in this project's log. Rejects changes that would
-    /// exceed a quota.
+    /// Commits changes, with their audit entries in this project's log and their records in its
+    /// maintenance log. Rejects changes that would exceed a quota.
     async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
         debug_assert!(
             changes
@@ -262,7 +264,13 @@ impl ProjectFleet<'_> {
         );
         self.check_quotas(&changes)?;
         audit::assign(&mut changes, self.project.id);
-        self.fleet.commit(changes).await
+        let logged = self.maintenance_changes(&changes);
+        changes.extend(logged.iter().cloned().map(Change::Maintenance));
+        self.fleet.commit(changes).await?;
+        if !logged.is_empty() {
+            self.project.maintenance.apply(logged);
+        }
+        Ok(())
     }
 
     fn changed(&self) {

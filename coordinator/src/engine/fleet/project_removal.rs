@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::id::AgentId;
+use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::plural::counted;
@@ -54,6 +55,9 @@ impl ProjectFleet<'_> {
         let members = self.context.accounts.read().remove_project(self.project.id);
         changes.extend(members.iter().cloned().map(Change::Account));
         changes.extend(self.take_incidents());
+        let records = self.project.maintenance.read().expired(Time::FAR_FUTURE);
+        let removals = records.into_iter().map(LogChange::Remove);
+        changes.extend(removals.map(Change::Maintenance));
         changes.extend(reassigned.changes.iter().cloned());
         let (object, name) = (format!("project {}", self.project.id), self.project_name());
         // Not assigned to the project, so this entry is in the audit log of `default`.

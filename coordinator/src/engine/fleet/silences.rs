@@ -29,6 +29,7 @@ impl ProjectFleet<'_> {
             }
             .into());
         }
+        self.check_maintenance_limit(std::iter::once(&silence))?;
         let mut changes = vec![
             Change::PutSilence(Box::new(silence.clone())),
             audited(by, "create", &silence, now),

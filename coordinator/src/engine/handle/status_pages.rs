@@ -1,11 +1,11 @@
 //! Status pages.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use vigilmon_common::decide::Status;
-use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::{MonitorId, StatusPageId};
-use vigilmon_common::status_page::{Post, PostStatus, PublicStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::maintenance::{LISTED_AHEAD, PublicWindow};
+use vigilmon_common::status_page::{Post, PostStatus, Standing, StatusPage, StatusPageDraft};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Daily;
 
@@ -13,45 +13,25 @@ use super::Handle;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::directory::PublicPage;
 
-/// How a monitor or heartbeat stands for the public, and since when.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Standing {
-    /// How.
-    pub status: PublicStatus,
-    /// Since when.
-    pub since: Time,
-}
-
 impl Handle {
-    /// How monitors and heartbeats stand for the public, in their order; `None` of one that is gone.
+    /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
     #[must_use]
     pub fn standing(&self, of: &[MonitorId]) -> Vec<Option<Standing>> {
-        let monitors = self.project.statuses.read();
-        let heartbeats = self.project.heartbeat_statuses.read();
-        let standing = |id: &MonitorId| {
-            let monitor = monitors.get(id).map(|one| Standing {
-                status: match one.status {
-                    Status::Up => PublicStatus::Up,
-                    Status::Degraded => PublicStatus::Degraded,
-                    Status::Down => PublicStatus::Down,
-                    Status::Unknown | Status::Paused => PublicStatus::Unknown,
-                },
-                since: one.since,
-            });
-            let heartbeat = || {
-                heartbeats.get(id).map(|one| Standing {
-                    status: match one.status {
-                        // What is a little late is not missed.
-                        HeartbeatStatus::Up | HeartbeatStatus::Late => PublicStatus::Up,
-                        HeartbeatStatus::Down => PublicStatus::Down,
-                        HeartbeatStatus::New | HeartbeatStatus::Paused => PublicStatus::Unknown,
-                    },
-                    since: one.since,
-                })
-            };
-            monitor.or_else(heartbeat)
-        };
-        of.iter().map(standing).collect()
+        self.project.standing(of, self.context.clock.now())
+    }
+
+    /// The maintenance windows that a page lists: those in progress, and those of the next 7 days.
+    #[must_use]
+    pub fn public_windows(&self, page: &StatusPage) -> Vec<PublicWindow> {
+        let now = self.context.clock.now();
+        self.project.public_windows(page, now, LISTED_AHEAD)
+    }
+
+    /// The maintenance windows of a page that ended in the last `period`.
+    #[must_use]
+    pub fn completed_windows(&self, page: &StatusPage, period: Duration) -> Vec<PublicWindow> {
+        let now = self.context.clock.now();
+        self.project.completed_windows(page, now - period, now)
     }
 
     /// How monitors and heartbeats fared on each of the last so many days by UTC, in their order; `None`
@@ -63,11 +43,12 @@ impl Handle {
             of.iter().map(|id| directory.watched_since(*id)).collect()
         };
         let judged: Vec<_> = of.iter().map(|id| self.judged(*id)).collect();
-        let log = self.context.uptime.read();
-        let log = log.at(self.context.clock.now());
-        let all = of.iter().zip(created).zip(judged);
-        all.map(|((id, created), judged)| Some(log.daily(*id, created?, judged, days)))
-            .collect()
+        // An outage is numbered and measured from its start, which can precede the first day.
+        self.read_uptime(Time::EPOCH, self.context.clock.now(), &[], |log| {
+            let all = of.iter().zip(created).zip(judged);
+            all.map(|((id, created), judged)| Some(log.daily(*id, created?, judged, days)))
+                .collect()
+        })
     }
 
     /// A status page by id or name.

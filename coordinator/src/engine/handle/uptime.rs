@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Span, Uptime, UptimeLog, outages};
+use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, UptimeAt, outages};
 
 use super::Handle;
 use crate::engine::command::CommandError;
@@ -66,12 +66,12 @@ impl Handle {
             to: now,
         });
         let judged: Vec<Judged> = created.iter().map(|(id, _)| self.judged(*id)).collect();
-        let log = self.context.uptime.read();
-        let log = log.at(now);
-        let figures = created.into_iter().zip(judged);
-        figures
-            .map(|((id, created), judged)| (id, log.of(id, created, judged, spans)))
-            .collect()
+        self.read_uptime(now - IN_MEMORY, now, &[], |log| {
+            let figures = created.into_iter().zip(judged);
+            figures
+                .map(|((id, created), judged)| (id, log.of(id, created, judged, spans)))
+                .collect()
+        })
     }
 
     /// The uptime of monitors, given with their creation times, in the last `period` of at most
@@ -84,13 +84,13 @@ impl Handle {
             to: now,
         };
         let judged: Vec<Judged> = of.iter().map(|(id, _)| self.judged(*id)).collect();
-        let log = self.context.uptime.read();
-        let log = log.at(now);
-        let uptime = |(&(id, created), judged): (&(MonitorId, Time), Judged)| {
-            let [uptime] = log.of(id, created, judged, [span]);
-            uptime
-        };
-        of.iter().zip(judged).map(uptime).collect()
+        self.read_uptime(span.from, now, &[], |log| {
+            let uptime = |(&(id, created), judged): (&(MonitorId, Time), Judged)| {
+                let [uptime] = log.of(id, created, judged, [span]);
+                uptime
+            };
+            of.iter().zip(judged).map(uptime).collect()
+        })
     }
 
     /// The uptime of monitors and heartbeats in a span, in their order. Beyond what is in memory it is
@@ -111,21 +111,30 @@ impl Handle {
             older.retain(|mark| mark.to.is_some());
         }
         let judged: Vec<Judged> = of.iter().map(|one| self.judged(one.id)).collect();
-        let log = self.context.uptime.read();
-        let whole: UptimeLog;
-        let log = if older.is_empty() {
-            &*log
-        } else {
-            whole = log.with(&older);
-            &whole
-        };
-        let log = log.at(now);
-        let figures = of.iter().zip(judged);
-        let figures = figures.map(|(one, judged)| {
-            let [uptime] = log.of(one.id, one.created_at, judged, [span]);
-            uptime
-        });
-        Ok(figures.collect())
+        Ok(self.read_uptime(span.from, now, &older, |log| {
+            let figures = of.iter().zip(judged);
+            let figures = figures.map(|(one, judged)| {
+                let [uptime] = log.of(one.id, one.created_at, judged, [span]);
+                uptime
+            });
+            figures.collect()
+        }))
+    }
+
+    /// Reads the uptime log, extended by `older` marks and excluding the maintenance since `from`.
+    pub(super) fn read_uptime<T>(
+        &self,
+        from: Time,
+        now: Time,
+        older: &[Mark],
+        read: impl FnOnce(&UptimeAt<'_>) -> T,
+    ) -> T {
+        self.project.with_maintenance(from, now, |maintenance| {
+            let log = self.context.uptime.read();
+            let extended = (!older.is_empty()).then(|| log.with(older));
+            let log = extended.as_ref().unwrap_or(&log);
+            read(&log.at(now).excluding(maintenance))
+        })
     }
 
     pub(super) fn judged(&self, id: MonitorId) -> Judged {

@@ -20,6 +20,7 @@ use super::filter_form::{FilterErrors, parse_labels, suggested_labels};
 use super::format::{When, lasting};
 use super::list::{LONG_PAGE, Pager, Window, contains};
 use super::params::{Params, link};
+use super::uptime::maintenance;
 use super::{Frame, PageResult, Pages, Wanted, see_other, unprocessable};
 use crate::api::uptime::{ReportRow, report};
 use crate::api::{self, Viewer};
@@ -115,6 +116,7 @@ struct Row {
     uptime: String,
     downtime: String,
     outages: usize,
+    maintenance: String,
     coverage: String,
     incidents: String,
 }
@@ -145,6 +147,7 @@ impl Row {
             uptime: percent(uptime.uptime()),
             downtime: downtime(uptime.down, uptime.observed),
             outages: uptime.outages,
+            maintenance: maintenance(uptime.maintenance).unwrap_or_else(|| "–".to_owned()),
             coverage: percent(uptime.coverage()),
             incidents: view.incidents(("monitor", name.as_str())),
             name,
@@ -158,6 +161,8 @@ struct Summary {
     downtime: String,
     outages: usize,
     affected: usize,
+    /// Without any maintenance, the report omits that column.
+    maintenance: Option<String>,
     coverage: String,
     /// Such as `3 monitors and 1 heartbeat`.
     subjects: String,
@@ -178,6 +183,7 @@ impl Summary {
             downtime: downtime(totals.down, totals.observed),
             outages: totals.outages,
             affected: totals.affected,
+            maintenance: maintenance(totals.maintenance),
             coverage: percent(totals.coverage()),
             subjects: subjects.join(" and "),
         }

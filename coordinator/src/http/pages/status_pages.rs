@@ -72,11 +72,15 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
 
 /// `12 entries, 1 down`.
 fn entries(statuses: &[PublicStatus]) -> String {
-    let down = statuses.iter().filter(|one| **one == PublicStatus::Down);
     let mut text = counted(statuses.len(), "entry");
-    match down.count() {
-        0 => {}
-        count => text.push_str(&format!(", {count} down")),
+    for (status, label) in [
+        (PublicStatus::Down, "down"),
+        (PublicStatus::Maintenance, "under maintenance"),
+    ] {
+        match statuses.iter().filter(|one| **one == status).count() {
+            0 => {}
+            count => text.push_str(&format!(", {count} {label}")),
+        }
     }
     text
 }
@@ -88,7 +92,7 @@ fn path(id: impl Display) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::PublicStatus::{Degraded, Down, Up};
+    use super::PublicStatus::{Degraded, Down, Maintenance, Up};
     use super::entries;
 
     #[test]
@@ -96,5 +100,6 @@ mod tests {
         assert_eq!(entries(&[]), "0 entries");
         assert_eq!(entries(&[Up]), "1 entry");
         assert_eq!(entries(&[Up, Degraded, Down]), "3 entries, 1 down");
+        assert_eq!(entries(&[Maintenance]), "1 entry, 1 under maintenance");
     }
 }

@@ -1,7 +1,10 @@
 //! Uptime figures for pages: every period on detail pages, and one period in lists.
 
+use std::time::Duration;
+
 use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
+use super::format::lasting;
 use crate::api::UptimeLately;
 
 /// The spans of [`LATELY`] for people.
@@ -18,6 +21,8 @@ pub(super) struct Figure {
     pub(super) uptime: String,
     /// How much of the span was observed, where that is not all.
     pub(super) observed: Option<Percent>,
+    /// The time in maintenance windows, if there was any.
+    pub(super) maintenance: Option<String>,
 }
 
 impl Figure {
@@ -26,6 +31,21 @@ impl Figure {
             span,
             uptime: shown(uptime),
             observed: uptime.coverage().filter(|share| *share < Percent::ALL),
+            maintenance: maintenance(uptime.maintenance),
+        }
+    }
+
+    /// Such as ` (95.83% observed, 1h maintenance)`, or empty if the whole period was observed.
+    pub(super) fn note(&self) -> String {
+        let observed = self.observed.map(|share| format!("{share} observed"));
+        let maintenance = self
+            .maintenance
+            .as_ref()
+            .map(|it| format!("{it} maintenance"));
+        let notes: Vec<String> = observed.into_iter().chain(maintenance).collect();
+        match notes.is_empty() {
+            true => String::new(),
+            false => format!(" ({})", notes.join(", ")),
         }
     }
 }
@@ -46,15 +66,19 @@ pub(super) struct Listed {
 impl Listed {
     pub(super) fn of(uptimes: Option<&UptimeLately>) -> Self {
         let figures = figures(uptimes);
-        let all = figures.iter().map(|one| match one.observed {
-            Some(share) => format!("{}: {} ({share} observed)", one.span, one.uptime),
-            None => format!("{}: {}", one.span, one.uptime),
-        });
+        let all = figures
+            .iter()
+            .map(|one| format!("{}: {}{}", one.span, one.uptime, one.note()));
         Self {
             uptime: uptimes.map_or_else(|| NONE.to_owned(), |all| shown(&all[LISTED])),
             title: format!("Uptime in the last {}", all.collect::<Vec<_>>().join(", ")),
         }
     }
+}
+
+/// The time in maintenance windows, unless it is zero.
+pub(super) fn maintenance(length: Duration) -> Option<String> {
+    (!length.is_zero()).then(|| lasting(length))
 }
 
 fn shown(uptime: &Uptime) -> String {
@@ -68,8 +92,6 @@ pub(super) fn percentage(share: Option<Percent>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use vigilmon_common::time::Time;
     use vigilmon_common::uptime::Span;
 
@@ -84,6 +106,7 @@ mod tests {
             },
             observed: span.min(Duration::from_hours(24 * 45)),
             down: Duration::from_hours(1),
+            maintenance: Duration::ZERO,
             outages: 1,
         });
         let listed = Listed::of(Some(&uptimes));

@@ -2,7 +2,8 @@
 //!
 //! A page is rendered when something on it changed, at most a minute late for what time alone changes, and
 //! served from memory: an outage brings everybody at once. The engine's counter of changes grows with each
-//! group of results, so it only says when to look again ([`PublicPages::current`]).
+//! group of results, so it only says when to look again ([`PublicPages::current`]). It does not
+//! grow when a maintenance window starts or ends, so a rendered page also expires at that time.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,6 +13,7 @@ use std::time::Duration;
 use percent_encoding::percent_decode_str;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::name::composed;
+use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
 use super::document::Document;
@@ -39,6 +41,8 @@ pub(super) struct Rendered {
     view: View,
     /// When it was made, by the monotonic clock.
     at: Duration,
+    /// The next start or end of a maintenance window.
+    pub(super) expires_at: Option<Time>,
     /// The engine's counter when it was last found to be as it is.
     seen: AtomicU64,
     /// Below the path of the dashboard, and at a host of its own.
@@ -63,6 +67,7 @@ impl PublicPages {
         let inner = &self.0;
         let change = *inner.access.changes(one).borrow();
         let now = inner.access.clock().monotonic();
+        let wall_time = inner.access.clock().now();
         let id = one.page.id;
         let mut all = inner
             .cache
@@ -70,14 +75,17 @@ impl PublicPages {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, one));
+        let last = last.filter(|last| last.expires_at.is_none_or(|at| wall_time < at));
         let is_fresh = |last: &&Arc<Rendered>| now.saturating_sub(last.at) < FRESH;
         if let Some(last) = last.filter(is_fresh)
             && last.seen.load(Ordering::Relaxed) == change
         {
             return Arc::clone(last);
         }
+        // The windows are read first, so that the expiry is never later than a change of a status.
+        let windows = inner.access.windows(one);
         let standing = inner.access.standing(one);
-        let last = last.filter(|last| last.standing == standing);
+        let last = last.filter(|last| last.standing == standing && last.view.windows == windows);
         if let Some(last) = last.filter(is_fresh) {
             last.seen.store(change, Ordering::Relaxed);
             return Arc::clone(last);
@@ -89,8 +97,11 @@ impl PublicPages {
                 format!("{:x}-{number}", inner.cache.boot)
             }
         };
+        let boundaries = windows.iter().flat_map(|it| [it.starts_at, it.ends_at]);
+        let expires_at = boundaries.filter(|at| *at > wall_time).min();
         let rendered = Arc::new(Rendered {
-            view: View::of(one, &standing, &inner.access),
+            view: View::of(one, &standing, windows, &inner.access),
+            expires_at,
             one: Arc::clone(one),
             standing,
             mark,

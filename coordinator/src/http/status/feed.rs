@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use askama::Template;
 use serde::Serialize;
 use vigilmon_common::id::StatusPageId;
+use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::Post;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Percent, Span};
@@ -41,7 +42,8 @@ struct Item {
     text: String,
 }
 
-/// Posts and the start and end of each outage, newest first.
+/// Posts, the start and end of each outage, and the announcement and end of each maintenance window,
+/// newest first.
 pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document> {
     let page = &one.page;
     let texts = Texts::of(page.language);
@@ -54,6 +56,7 @@ pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document>
         .filter(|entry| seen.insert(entry.watched))
         .flat_map(|entry| of_entry(entry, texts, page.id));
     let mut items: Vec<Item> = outages.chain(posts).collect();
+    items.extend(of_windows(view, texts, page.id));
     // The sort is stable, so the later of two updates in the same millisecond comes first.
     items.sort_by_key(|item| item.at);
     items.reverse();
@@ -74,9 +77,48 @@ pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document>
 
 /// The same whatever the page is called and at whichever host: readers know by it what they have seen.
 fn id(page: StatusPageId, what: &str) -> String {
+    format!("urn:uuid:{}", uuid(page, what))
+}
+
+fn uuid(page: StatusPageId, what: &str) -> String {
     let digest = token::digest(&format!("{page} {what}"));
     let half = std::array::from_fn(|place| digest[place]);
-    format!("urn:uuid:{}", StatusPageId::from_digest(half))
+    StatusPageId::from_digest(half).to_string()
+}
+
+/// Identifies an update about one occurrence of a window. Only its digest is public.
+fn window_update(window: &PublicWindow, event: &str) -> String {
+    let key = window.key;
+    format!(
+        "maintenance {} {} {event}",
+        key.window,
+        key.scheduled_at.as_millis()
+    )
+}
+
+fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
+    let item = |window: &PublicWindow, event: &str, at, (title, text)| Item {
+        at,
+        id: id(page, &window_update(window, event)),
+        title,
+        text,
+    };
+    // A window that ended while the view was built is in both lists.
+    let listed = view.windows.iter();
+    let listed = listed.filter(|it| view.completed_windows.iter().all(|done| done.key != it.key));
+    let announced = view.completed_windows.iter().chain(listed);
+    let announced = announced.map(|it| {
+        item(
+            it,
+            "scheduled",
+            it.announced_at,
+            texts.maintenance_scheduled(it),
+        )
+    });
+    let completed = view.completed_windows.iter();
+    let completed =
+        completed.map(|it| item(it, "completed", it.ends_at, texts.maintenance_completed(it)));
+    announced.chain(completed).collect()
 }
 
 /// What belongs to a page, below its URL.
@@ -120,11 +162,11 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
         ));
         if let Some(to) = period.to {
             let length = Span { from, to }.length();
-            items.push(item(
-                "end",
-                to,
-                texts.outage_ended(&entry.label, &utc(to), length),
-            ));
+            let update = match period.is_interrupted {
+                true => texts.outage_interrupted(&entry.label, &utc(to), length),
+                false => texts.outage_ended(&entry.label, &utc(to), length),
+            };
+            items.push(item("end", to, update));
         }
     }
     items
@@ -136,6 +178,17 @@ struct Summary<'a> {
     status: &'static str,
     entries: Vec<EntryOf<'a>>,
     posts: Vec<PostOf<'a>>,
+    maintenance: Vec<WindowOf<'a>>,
+}
+
+#[derive(Serialize)]
+struct WindowOf<'a> {
+    id: String,
+    status: &'static str,
+    starts_at: Time,
+    ends_at: Time,
+    text: &'a str,
+    affected: &'a [String],
 }
 
 #[derive(Serialize)]
@@ -157,11 +210,24 @@ struct PostOf<'a> {
 
 /// The page as JSON.
 pub(super) fn summary(one: &PublicPage, view: &View) -> Option<Document> {
+    let texts = Texts::of(one.page.language);
+    let windows = view.windows.iter().map(|window| WindowOf {
+        id: uuid(one.page.id, &window_update(window, "scheduled")),
+        status: match window.starts_at <= view.now {
+            true => "in_progress",
+            false => "scheduled",
+        },
+        starts_at: window.starts_at,
+        ends_at: window.ends_at,
+        text: texts.announcement(window),
+        affected: &window.affected,
+    });
     let summary = Summary {
         title: &one.page.title,
         status: view.status.as_str(),
         entries: view.entries.iter().map(EntryOf::from).collect(),
         posts: one.posts.iter().rev().map(PostOf::from).collect(),
+        maintenance: windows.collect(),
     };
     let text = serde_json::to_string(&summary).ok()?;
     Some(Document::new("application/json", text))

@@ -64,15 +64,22 @@ async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)>
                 return None;
             }
             // That a page is gone is news too: who asks for it hears so.
-            let mark = one.map(|one| reader.pages.current(&one).mark.clone());
-            let mark = mark.unwrap_or_else(|| "gone".to_owned());
+            let (mark, expires_at) = match one.map(|one| reader.pages.current(&one)) {
+                Some(rendered) => (rendered.mark.clone(), rendered.expires_at),
+                None => ("gone".to_owned(), None),
+            };
             if mark != reader.known {
                 reader.known.clone_from(&mark);
                 let event = Event::default().event("changed").data(mark);
                 return Some((Ok(event), reader));
             }
-            // An error says that the engine stops: then the stream ends by its token.
-            reader.changes.changed().await.ok()?;
+            let now = reader.pages.0.access.clock().now();
+            let expiry = tokio::time::sleep(expires_at.unwrap_or(now).since(now));
+            tokio::select! {
+                // An error means that the engine is stopping.
+                changed = reader.changes.changed() => changed.ok()?,
+                () = expiry, if expires_at.is_some() => {}
+            }
             tokio::time::sleep(QUIET).await;
         }
     })

@@ -45,6 +45,7 @@ mod cors;
 mod document;
 mod feed;
 mod live;
+mod maintenance;
 mod page;
 mod password;
 mod simple_page;

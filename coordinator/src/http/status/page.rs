@@ -19,6 +19,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Outage, Uptime};
 
 use super::document::{CACHING, Document};
+use super::maintenance::{Announcement, announcements};
 use super::texts::Texts;
 use super::view::{DAYS, Entry, View};
 use crate::api::access::status_page::PublicPage;
@@ -68,6 +69,7 @@ struct Page<'a> {
     logo_version: Option<String>,
     has_accent: bool,
     notice: Option<Vec<PostShown<'a>>>,
+    announcements: Vec<Announcement<'a>>,
     groups: Vec<Group<'a>>,
     past: Vec<Vec<PostShown<'a>>>,
     width: usize,
@@ -129,6 +131,8 @@ struct Bar {
     unknown: String,
     /// What of the known days was not observed.
     gaps: String,
+    /// Their share of maintenance.
+    maintenance: String,
     /// What of them it was down.
     down: String,
 }
@@ -166,6 +170,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
             .map(|logo| URL_SAFE.encode(&Sha256::digest(&logo.bytes)[..6])),
         has_accent: page.accent.is_some(),
         notice: open.map(|notice| notice_shown(notice, texts)),
+        announcements: announcements(view, texts),
         groups: groups(view, texts),
         past: over
             .take(PAST_MAX)
@@ -254,6 +259,7 @@ pub(super) const fn colour(status: PublicStatus) -> &'static str {
     match status {
         PublicStatus::Up => "#2a7448",
         PublicStatus::Unknown => "#5c666c",
+        PublicStatus::Maintenance => "#2f5d8a",
         PublicStatus::Degraded => "#85600f",
         PublicStatus::Partial | PublicStatus::Down => "#b0332b",
     }
@@ -329,7 +335,7 @@ pub(super) fn utc(time: Time) -> String {
 }
 
 /// The same for a script: a minute is enough.
-fn minute(time: Time) -> String {
+pub(super) fn minute(time: Time) -> String {
     let text = time.to_rfc3339();
     text.chars().take(16).chain(['Z']).collect()
 }
@@ -339,7 +345,8 @@ impl Bar {
         let mut bar = Self::default();
         let mut runs: Vec<(bool, usize, usize)> = Vec::new();
         for (place, day) in days.iter().enumerate() {
-            let is_known = !day.observed.is_zero();
+            let known = day.observed + day.maintenance;
+            let is_known = !known.is_zero();
             match runs.last_mut() {
                 Some((known, _, to)) if *known == is_known => *to = place,
                 _ => runs.push((is_known, place, place)),
@@ -350,17 +357,23 @@ impl Bar {
             let span = day.span.length().as_secs_f64();
             let x = place * DAY_WIDTH;
             let width = DAY_WIDTH - SPACE;
-            let gap = (HEIGHT * (1.0 - day.observed.as_secs_f64() / span)).round();
+            let gap = (HEIGHT * (1.0 - known.as_secs_f64() / span)).round();
             if gap > 0.0 {
                 bar.gaps
                     .push_str(&format!("M{x} 0h{width}v{gap}h-{width}z"));
             }
-            if !day.down.is_zero() {
-                let down = (HEIGHT * day.down.as_secs_f64() / span)
-                    .round()
-                    .max(OUTAGE_MIN);
-                bar.down
-                    .push_str(&format!("M{x} {HEIGHT}v-{down}h{width}v{down}z"));
+            // Downtime is at the bottom, and maintenance directly above it.
+            let mut bottom = HEIGHT;
+            for (length, path) in [
+                (day.down, &mut bar.down),
+                (day.maintenance, &mut bar.maintenance),
+            ] {
+                if !length.is_zero() {
+                    let height = (HEIGHT * length.as_secs_f64() / span).round();
+                    let height = height.max(OUTAGE_MIN).min(bottom);
+                    path.push_str(&format!("M{x} {bottom}v-{height}h{width}v{height}z"));
+                    bottom -= height;
+                }
             }
         }
         for (is_known, from, to) in runs {
@@ -391,6 +404,7 @@ mod tests {
             },
             observed,
             down,
+            maintenance: Duration::ZERO,
             outages: usize::from(!down.is_zero()),
         }
     }
@@ -405,13 +419,18 @@ mod tests {
             day(DAY, minutes(2)),
             day(DAY, DAY / 2),
             day(DAY / 2, Duration::ZERO),
+            Uptime {
+                maintenance: DAY,
+                ..day(Duration::ZERO, Duration::ZERO)
+            },
         ];
         assert_eq!(
             Bar::of(&days),
             Bar {
                 unknown: "M0 17h14".to_owned(),
-                known: "M16 17h30".to_owned(),
+                known: "M16 17h38".to_owned(),
                 gaps: "M40 0h6v17h-6z".to_owned(),
+                maintenance: "M48 34v-34h6v34z".to_owned(),
                 down: "M24 34v-3h6v3zM32 34v-17h6v17z".to_owned(),
             }
         );

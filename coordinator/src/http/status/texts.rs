@@ -6,8 +6,11 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde::Deserialize;
+use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::{Language, PostStatus, PublicStatus};
 use vigilmon_common::uptime::{DAY, Percent, Uptime};
+
+use super::page::utc;
 
 /// The texts of one language, by the names that they have in the file.
 #[derive(Debug, Deserialize)]
@@ -39,6 +42,19 @@ pub(super) struct Texts {
     started_text: String,
     ended_title: String,
     ended_text: String,
+    maintenance: String,
+    pub(super) maintenance_planned: String,
+    pub(super) maintenance_in_progress: String,
+    maintenance_generic: String,
+    maintenance_total: String,
+    affected: String,
+    more_dates: String,
+    scheduled_text: String,
+    completed_title: String,
+    completed_text: String,
+    interrupted_title: String,
+    interrupted_text: String,
+    list_separator: String,
     outages: String,
     pub(super) not_over: String,
     more: String,
@@ -87,6 +103,7 @@ impl Texts {
             (_, Some(PostStatus::Investigating)) => &self.is_investigating,
             (_, Some(PostStatus::Identified)) => &self.is_identified,
             (_, Some(PostStatus::Monitoring)) => &self.is_monitoring,
+            (PublicStatus::Maintenance, _) => &self.maintenance_in_progress,
             (PublicStatus::Unknown, _) => &self.some_unknown,
             (PublicStatus::Up, _) => &self.all_up,
         }
@@ -96,6 +113,7 @@ impl Texts {
         match status {
             PublicStatus::Up => &self.up,
             PublicStatus::Unknown => &self.unknown,
+            PublicStatus::Maintenance => &self.maintenance,
             PublicStatus::Degraded => &self.degraded,
             PublicStatus::Partial | PublicStatus::Down => &self.down,
         }
@@ -136,13 +154,76 @@ impl Texts {
         time: &str,
         length: Duration,
     ) -> (String, String) {
+        self.outage_update([&self.ended_title, &self.ended_text], name, time, length)
+    }
+
+    /// Like [`Self::outage_ended`], for an outage that continues into a maintenance window.
+    pub(super) fn outage_interrupted(
+        &self,
+        name: &str,
+        time: &str,
+        length: Duration,
+    ) -> (String, String) {
+        self.outage_update(
+            [&self.interrupted_title, &self.interrupted_text],
+            name,
+            time,
+            length,
+        )
+    }
+
+    fn outage_update(
+        &self,
+        [title, text]: [&str; 2],
+        name: &str,
+        time: &str,
+        length: Duration,
+    ) -> (String, String) {
         let fill = |text: &str| {
             let text = text
                 .replace("{time}", time)
                 .replace("{span}", &self.span(length));
             text.replace("{name}", name)
         };
-        (fill(&self.ended_title), fill(&self.ended_text))
+        (fill(title), fill(text))
+    }
+
+    /// The announcement of a window, or a generic text if it has none.
+    pub(super) fn announcement<'a>(&'a self, window: &'a PublicWindow) -> &'a str {
+        match window.announcement.as_str() {
+            "" => &self.maintenance_generic,
+            text => text,
+        }
+    }
+
+    pub(super) fn affected(&self, names: &[String]) -> String {
+        self.affected
+            .replace("{names}", &names.join(&self.list_separator))
+    }
+
+    pub(super) fn more_dates(&self, count: usize) -> String {
+        self.more_dates.replace("{count}", &count.to_string())
+    }
+
+    /// The title and text that announce a window.
+    pub(super) fn maintenance_scheduled(&self, window: &PublicWindow) -> (String, String) {
+        let times = self
+            .scheduled_text
+            .replace("{start}", &utc(window.starts_at));
+        let times = times.replace("{end}", &utc(window.planned_end));
+        let (announcement, affected) = (self.announcement(window), self.affected(&window.affected));
+        let text = format!("{announcement}\n\n{times}\n{affected}");
+        (self.maintenance_planned.clone(), text)
+    }
+
+    /// The title and text for the end of a window.
+    pub(super) fn maintenance_completed(&self, window: &PublicWindow) -> (String, String) {
+        let times = self
+            .completed_text
+            .replace("{start}", &utc(window.starts_at));
+        let times = times.replace("{end}", &utc(window.ends_at));
+        let text = format!("{times}\n{}", self.affected(&window.affected));
+        (self.completed_title.clone(), text)
     }
 
     pub(super) fn more(&self, count: usize) -> String {
@@ -156,8 +237,20 @@ impl Texts {
             .replace("{n}", &number.replace('.', &self.decimal))
     }
 
-    /// `99.95% uptime`, with how long was observed where that is much less than so many days.
+    /// The uptime, followed by the time under maintenance if there was any.
     pub(super) fn uptime(&self, whole: &Uptime, days: u32) -> String {
+        let uptime = self.observed_uptime(whole, days);
+        if whole.maintenance.is_zero() {
+            return uptime;
+        }
+        let total = self
+            .maintenance_total
+            .replace("{span}", &self.span(whole.maintenance));
+        format!("{uptime} · {total}")
+    }
+
+    /// `99.95% uptime`, with the observed time if that is much less than `days`.
+    fn observed_uptime(&self, whole: &Uptime, days: u32) -> String {
         let Some(share) = whole.uptime() else {
             return self.no_data.clone();
         };
@@ -227,7 +320,11 @@ mod tests {
     fn a_page_never_says_that_all_is_well_while_a_notice_is_open() {
         let texts = Texts::of(Language::English);
         for status in PostStatus::ALL.into_iter().take(3) {
-            for measured in [PublicStatus::Up, PublicStatus::Unknown] {
+            for measured in [
+                PublicStatus::Up,
+                PublicStatus::Unknown,
+                PublicStatus::Maintenance,
+            ] {
                 let said = texts.headline(measured, Some(status));
                 assert!(said.contains("problem"), "{said}");
             }

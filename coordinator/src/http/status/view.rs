@@ -1,14 +1,17 @@
 //! What a status page shows, in no language yet.
 
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::{PublicStatus, open_notice};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::Daily;
+use vigilmon_common::uptime::{DAY, Daily};
 
 use crate::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
 
 /// Days that a page looks back, today among them.
 pub(super) const DAYS: u32 = 90;
+/// Days for which a maintenance window stays in the feed after its end.
+const COMPLETED_DAYS: u32 = 30;
 
 pub(super) struct View {
     /// As of when.
@@ -18,6 +21,9 @@ pub(super) struct View {
     /// The same with an open notice taken into account.
     pub(super) status: PublicStatus,
     pub(super) entries: Vec<Entry>,
+    /// The maintenance windows that are in progress or upcoming.
+    pub(super) windows: Vec<PublicWindow>,
+    pub(super) completed_windows: Vec<PublicWindow>,
 }
 
 pub(super) struct Entry {
@@ -34,6 +40,7 @@ impl View {
     pub(super) fn of(
         one: &PublicPage,
         standing: &[Option<Standing>],
+        windows: Vec<PublicWindow>,
         access: &StatusPageAccess,
     ) -> Self {
         let entries = one.page.entries.iter().zip(standing);
@@ -44,10 +51,7 @@ impl View {
                 watched: entry.watched,
                 group: entry.group.clone(),
                 name: entry.name.clone(),
-                label: match one.page.is_ambiguous(entry) && !entry.group.is_empty() {
-                    true => format!("{} / {}", entry.group, entry.name),
-                    false => entry.name.clone(),
-                },
+                label: one.page.label(entry),
                 standing: (*standing)?,
                 daily: daily?,
             })
@@ -59,6 +63,8 @@ impl View {
             measured: PublicStatus::of_all(&all, false),
             status: PublicStatus::of_all(&all, open_notice(&one.posts).is_some()),
             entries,
+            windows,
+            completed_windows: access.completed_windows(one, DAY * COMPLETED_DAYS),
         }
     }
 }

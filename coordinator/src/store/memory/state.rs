@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::maintenance::LogChange;
 
 use crate::store::record::state::{Writes, first_write};
 use crate::store::{
@@ -118,6 +119,7 @@ fn puts(state: State) -> Vec<Change> {
         channels,
         routes,
         silences,
+        maintenance,
         status_pages,
         posts,
         subscribers,
@@ -156,6 +158,8 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(routes.map(|r| Change::PutRoute(Box::new(r))));
     let silences = silences.into_values();
     puts.extend(silences.map(|s| Change::PutSilence(Box::new(s))));
+    let records = maintenance.into_values().map(LogChange::Put);
+    puts.extend(records.map(Change::Maintenance));
     let pages = status_pages.into_values();
     puts.extend(pages.map(|p| Change::PutStatusPage(Box::new(p))));
     let posts = posts.into_iter();
@@ -203,6 +207,8 @@ impl Inner {
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
             Change::PutSilence(s) => drop(state.silences.insert(s.id, *s)),
             Change::RemoveSilence(id) => drop(state.silences.remove(&id)),
+            Change::Maintenance(LogChange::Put(it)) => drop(state.maintenance.insert(it.key(), it)),
+            Change::Maintenance(LogChange::Remove(key)) => drop(state.maintenance.remove(&key)),
             Change::RemoveRoute(id) => drop(state.routes.remove(&id)),
             Change::PutStatusPage(page) => drop(state.status_pages.insert(page.id, *page)),
             Change::RemoveStatusPage(id) => drop(state.status_pages.remove(&id)),

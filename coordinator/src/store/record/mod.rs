@@ -17,6 +17,7 @@ mod fleet;
 mod heartbeat;
 mod history;
 mod incident;
+mod maintenance;
 mod mark;
 mod monitor;
 pub(super) mod pings;

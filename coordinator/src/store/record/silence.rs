@@ -31,6 +31,7 @@ impl Stored for Silence {
             maintenance: self.maintenance.as_ref().map(ToString::to_string),
             name: self.name.as_ref().map(ToString::to_string),
             reason: self.reason.clone(),
+            announcement: self.announcement.clone(),
             monitors: self.monitors.iter().map(ToString::to_string).collect(),
             labels: self.labels.clone().into_iter().collect(),
             severity: self.severity.iter().map(ToString::to_string).collect(),
@@ -82,6 +83,7 @@ impl Stored for Silence {
                 zone => zone.to_owned(),
             },
             reason: m.reason,
+            announcement: m.announcement,
             monitors: m
                 .monitors
                 .iter()

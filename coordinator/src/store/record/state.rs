@@ -11,6 +11,7 @@ use vigilmon_common::account::{AccountChange, Email};
 use vigilmon_common::fleet::system;
 use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
+use vigilmon_common::maintenance::{LogChange, Record};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
@@ -53,6 +54,7 @@ enum Table {
     StatusPage = 16,
     Post = 17,
     Silence = 18,
+    Maintenance = 30,
     /// Earlier formats reject this table, so they cannot mix the projects of a store.
     Project = 19,
     PingKey = 20,
@@ -65,7 +67,7 @@ enum Table {
 }
 
 impl Table {
-    const ALL: [Self; 26] = [
+    const ALL: [Self; 27] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -84,6 +86,7 @@ impl Table {
         Self::StatusPage,
         Self::Post,
         Self::Silence,
+        Self::Maintenance,
         Self::Project,
         Self::PingKey,
         Self::Account,
@@ -240,6 +243,15 @@ impl Writes {
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
             Change::PutSilence(s) => self.put(fleet(Silence, s.id.as_bytes()), &*s),
             Change::RemoveSilence(id) => self.remove(fleet(Silence, id.as_bytes())),
+            Change::Maintenance(LogChange::Put(it)) => {
+                self.put(
+                    fleet(Table::Maintenance, &super::maintenance::key(it.key())),
+                    &it,
+                );
+            }
+            Change::Maintenance(LogChange::Remove(key)) => {
+                self.remove(fleet(Table::Maintenance, &super::maintenance::key(key)));
+            }
             Change::PutStatusPage(p) => self.put(fleet(StatusPage, p.id.as_bytes()), &*p),
             Change::RemoveStatusPage(id) => self.remove(fleet(StatusPage, id.as_bytes())),
             Change::PutPost(page, post) => {
@@ -548,6 +560,7 @@ fn take(
         Table::Channel => put!(channels, id),
         Table::Route => put!(routes, id),
         Table::Silence => put!(silences, id),
+        Table::Maintenance => insert(&mut state.maintenance, read(value)?, Record::key),
         Table::StatusPage => put!(status_pages, id),
         Table::Post => {
             let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;

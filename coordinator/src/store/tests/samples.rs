@@ -18,6 +18,7 @@ use vigilmon_common::incident::{
     IncidentStatus, Latest, MonitorFacts, NotifiedChannel, RegionEvidence, Resolution, Scheduled,
     ScheduledKind, ScheduledRow, Scope, Standing, Subject, Transition, TransitionKind, UpSpans,
 };
+use vigilmon_common::maintenance::{FormerIdentity, Record, Revision};
 use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
 use vigilmon_common::monitor::{Meaning, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
@@ -508,6 +509,7 @@ pub(super) fn silence(n: u64) -> Silence {
         name: None,
         time_zone: "Europe/Berlin".to_owned(),
         reason: "kernel update".to_owned(),
+        announcement: "We are updating our servers.".to_owned(),
         monitors: vec![Name::parse("api").unwrap()],
         labels: BTreeMap::from([("team".to_owned(), "web".to_owned())]),
         severity: vec![Severity::Warning],
@@ -521,6 +523,23 @@ pub(super) fn silence(n: u64) -> Silence {
         ended_at: Some(DAY_START + Duration::from_hours(1)),
         project: Default::default(),
     }
+}
+
+/// One record of each type.
+pub(super) fn maintenance_records() -> [Record; 2] {
+    let window = silence(1);
+    let identity = FormerIdentity {
+        monitor: monitor_id(1),
+        until: DAY_START,
+        name: window.monitors[0].clone(),
+        labels: window.labels.clone(),
+        project: Default::default(),
+    };
+    let from = DAY_START;
+    [
+        Record::Revision(Box::new(Revision { from, window })),
+        Record::Identity(identity),
+    ]
 }
 
 pub(super) fn status_page(n: u64) -> StatusPage {

@@ -37,6 +37,8 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
         .into_iter()
         .map(|(key, value)| format!("{key}={value}"));
     say("Reason", &one.reason);
+    let announcement: Vec<_> = one.announce.split_whitespace().collect();
+    say("Announcement", &announcement.join(" "));
     if matching == v1::SilenceMatch::default() {
         say("Monitors", "all");
     }
@@ -99,6 +101,7 @@ pub(super) fn to_json(one: &v1::Silence) -> Value {
         "planned": one.planned,
         "active": one.active,
         "reason": format::text(&one.reason),
+        "announce": format::text(&one.announce),
         "monitors": matching.monitors,
         "labels": labels(&matching),
         "severity": severities(&matching),

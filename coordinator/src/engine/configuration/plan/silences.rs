@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::id::SilenceId;
+use vigilmon_common::name::Name;
 use vigilmon_common::references::existing;
 use vigilmon_common::silence::{SILENCES_MAX, Silence, pair_with_stored};
 
@@ -11,11 +12,14 @@ use super::{Channels, Names, Planner, Save, Wanted, Watched};
 impl Planner<'_> {
     pub(super) fn silences(&mut self, wanted: &Wanted, channels: &Channels, watched: &Watched) {
         let (on, now) = (self.input.on, self.input.now);
-        let declared = self.declared_silences(wanted, &Names { channels, watched });
+        let mut declared = self.declared_silences(wanted, &Names { channels, watched });
         if declared.is_empty() {
             return;
         }
         let stored: Vec<&Silence> = on.silences.iter().filter(|one| !one.is_over(now)).collect();
+        for (_, silence) in &mut declared {
+            keep_announcement(silence, wanted, &stored);
+        }
         // Compared as `export` writes them: without references to removed objects.
         let exported = stored.iter().map(|&one| Silence {
             monitors: self.without_stale(&one.monitors, watched),
@@ -116,5 +120,30 @@ impl Planner<'_> {
             format!("exceeds the limit of {SILENCES_MAX} silences and maintenance windows"),
             "remove some; one silence can cover several monitors or a label",
         );
+    }
+}
+
+/// Keeps the stored announcement of a window whose entry has none, as entries from older clients do.
+fn keep_announcement(window: &mut Silence, wanted: &Wanted, stored: &[&Silence]) {
+    let Some(name) = window
+        .maintenance
+        .as_ref()
+        .filter(|_| window.is_planned_downtime())
+    else {
+        return;
+    };
+    let mut unset = wanted
+        .maintenance
+        .iter()
+        .filter(|it| it.announcement.is_none());
+    let is_unset = unset.any(|it| {
+        let given = it.maintenance.as_deref().unwrap_or_default();
+        Name::parse(given).is_ok_and(|given| given == *name)
+    });
+    let former = stored
+        .iter()
+        .find(|it| it.maintenance == window.maintenance);
+    if let Some(former) = former.filter(|_| is_unset) {
+        window.announcement.clone_from(&former.announcement);
     }
 }

@@ -26,7 +26,7 @@ static LAYOUT: Layout = Layout {
                 look("name", "Name").like("db-upgrade").hint(""),
                 look("scope", "Applies to")
                     .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
-                    .hint("Only notifications are held. Checks continue to run, and incidents still open."),
+                    .hint("Notifications are held. Checks continue to run, and incidents still open."),
                 look("monitor", "Monitors and heartbeats").only_for("selected").watched().like("my-site")
                     .hint("One name per line. Leave empty to select by label."),
                 look("labels", "Labels").only_for("selected").like("team=web")
@@ -40,6 +40,8 @@ static LAYOUT: Layout = Layout {
                 look("every", "Repeat").choices(&[("", "Never"), ("daily", "Daily"), ("weekly", "Weekly")])
                     .hint("Weekly repeats on the weekday of the start."),
                 look("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
+                look("announce", "Announcement").multiline()
+                    .hint("Optional. Shown on the status pages of the affected monitors. The name and the reason stay private."),
             ],
         },
         Group {
@@ -176,6 +178,7 @@ impl<'a> SilenceForm<'a> {
         if self.kind == Kind::Silence {
             // Only configuration files can name a silence.
             page.fields.remove("name");
+            page.fields.remove("announce");
         }
         // In a rejected form, an empty time zone was submitted and means UTC.
         if problems.is_empty() {
@@ -227,6 +230,7 @@ impl<'a> SilenceForm<'a> {
         request!(CreateSilenceRequest {
             maintenance: name,
             reason: silence.reason,
+            announce: silence.announce.unwrap_or_default(),
             r#match: Some(matchers),
             at: silence.at,
             every: silence.every,

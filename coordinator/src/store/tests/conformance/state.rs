@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use vigilmon_common::heartbeat;
 use vigilmon_common::id::{Epoch, ProjectId, StatusPageId};
+use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::status_page::subscriber::Subscribers;
 
@@ -38,6 +39,7 @@ async fn a_new_store_is_empty_and_has_its_epoch(bed: &mut Bed) {
 
 async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     let incident = samples::incident(1, 10);
+    let [revision, identity] = samples::maintenance_records();
     let puts = vec![
         Change::PutMonitor(Box::new(samples::monitor(1))),
         Change::PutMonitor(Box::new(samples::monitor(2))),
@@ -50,6 +52,8 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
         Change::PutChannel(Box::new(samples::channel(1))),
         Change::PutRoute(Box::new(samples::route(1))),
         Change::PutSilence(Box::new(samples::silence(1))),
+        Change::Maintenance(LogChange::Put(revision.clone())),
+        Change::Maintenance(LogChange::Put(identity.clone())),
         Change::PutStatusPage(Box::new(samples::status_page(1))),
         Change::PutPost(samples::status_page(1).id, Box::new(samples::post(1))),
         Change::PutPost(samples::status_page(1).id, Box::new(samples::post(2))),
@@ -76,6 +80,7 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert_eq!(state.routes[&route.id], route);
     let silence = samples::silence(1);
     assert_eq!(state.silences[&silence.id], silence);
+    assert!(state.maintenance.values().eq([&revision, &identity]));
     let page = samples::status_page(1);
     assert_eq!(state.status_pages[&page.id], page);
     assert_eq!(state.posts[&(page.id, 2)], samples::post(2));
@@ -97,6 +102,7 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
         Change::RemoveChannel(channel.id),
         Change::RemoveRoute(route.id),
         Change::RemoveSilence(silence.id),
+        Change::Maintenance(LogChange::Remove(revision.key())),
         Change::RemovePost(page.id, 1),
         Change::RemoveStatusPage(page.id),
         Change::RemoveRegion(samples::region(1)),
@@ -112,6 +118,7 @@ async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
     assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
     assert!(state.silences.is_empty() && state.status_pages.is_empty());
+    assert!(state.maintenance.values().eq([&identity]));
     assert_eq!(
         state.posts.len(),
         1,

@@ -1,0 +1,130 @@
+//! The public status of an entry and of a whole page.
+
+use crate::time::Time;
+use crate::uptime::{Span, Spans};
+
+/// The status of an entry or a page. A greater value is worse.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum PublicStatus {
+    /// It works.
+    Up,
+    /// It is paused or cannot be evaluated.
+    Unknown,
+    /// It is down or degraded during a maintenance window.
+    Maintenance,
+    /// It is slow, or the page has an open notice.
+    Degraded,
+    /// Some entries are down, but not all. Only pages have this status.
+    Partial,
+    /// It does not work.
+    Down,
+}
+
+impl PublicStatus {
+    /// Its name in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Up => "up",
+            Self::Unknown => "unknown",
+            Self::Maintenance => "maintenance",
+            Self::Degraded => "degraded",
+            Self::Partial => "partial",
+            Self::Down => "down",
+        }
+    }
+
+    /// The status of a page: that of its worst entry, and at least degraded while a notice is open.
+    #[must_use]
+    pub fn of_all(entries: &[Self], has_open_notice: bool) -> Self {
+        let is_down = |one: &&Self| **one == Self::Down;
+        let worst = match entries.iter().filter(is_down).count() {
+            0 => entries.iter().copied().max().unwrap_or(Self::Unknown),
+            some if some < entries.len() => Self::Partial,
+            _ => Self::Down,
+        };
+        match has_open_notice {
+            true => worst.max(Self::Degraded),
+            false => worst,
+        }
+    }
+}
+
+/// The public status of a monitor or heartbeat, and its start.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Standing {
+    /// The status.
+    pub status: PublicStatus,
+    /// When it began.
+    pub since: Time,
+}
+
+impl Standing {
+    /// Whether it is down or degraded.
+    #[must_use]
+    pub const fn is_failing(&self) -> bool {
+        matches!(self.status, PublicStatus::Down | PublicStatus::Degraded)
+    }
+
+    /// Replaces down and degraded with maintenance during a window. After a window, they begin at its
+    /// end.
+    #[must_use]
+    pub fn with_maintenance(self, maintenance: &Spans, now: Time) -> Self {
+        if !self.is_failing() {
+            return self;
+        }
+        let so_far = Span {
+            from: self.since.min(now),
+            to: now.moved(1),
+        };
+        match maintenance.within(so_far).last() {
+            None => self,
+            Some(window) if window.to > now => Self {
+                status: PublicStatus::Maintenance,
+                since: window.from,
+            },
+            Some(window) => Self {
+                since: window.to,
+                ..self
+            },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PublicStatus::{Degraded, Down, Maintenance, Partial, Unknown, Up};
+    use super::*;
+
+    #[test]
+    fn an_outage_is_maintenance_during_a_window_and_begins_again_at_its_end() {
+        let at = Time::from_secs;
+        let window = Spans::from_iter([Span {
+            from: at(10),
+            to: at(20),
+        }]);
+        for (measured, now, expected) in [
+            ((Down, 5), 9, (Down, 5)),
+            ((Down, 5), 10, (Maintenance, 10)),
+            ((Degraded, 15), 19, (Maintenance, 15)),
+            ((Down, 5), 20, (Down, 20)),
+            ((Down, 25), 30, (Down, 25)),
+            ((Up, 5), 15, (Up, 5)),
+            ((Unknown, 5), 15, (Unknown, 5)),
+        ] {
+            let [measured, expected] = [measured, expected].map(|(status, since)| Standing {
+                status,
+                since: at(since),
+            });
+            assert_eq!(measured.with_maintenance(&window, at(now)), expected);
+        }
+    }
+
+    #[test]
+    fn maintenance_does_not_hide_the_problem_of_another_entry() {
+        for (other, expected) in [(Up, Maintenance), (Degraded, Degraded), (Down, Partial)] {
+            assert_eq!(PublicStatus::of_all(&[Maintenance, other], false), expected);
+        }
+        assert_eq!(PublicStatus::of_all(&[Maintenance], true), Degraded);
+    }
+}

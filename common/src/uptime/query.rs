@@ -1,0 +1,266 @@
+//! Calculates uptime and lists outages from an [`UptimeLog`].
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::time::Duration;
+
+use super::{
+    DAY, Daily, Judged, Mark, Outage, OutagePeriod, Span, Spans, Timeline, Uptime, UptimeLog,
+};
+use crate::id::{IncidentId, MonitorId};
+use crate::time::Time;
+
+/// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
+/// time of its creation, the gap does not count as observed, which would report 100% uptime.
+const CREATION_MAX: Duration = Duration::from_secs(1);
+
+/// An [`UptimeLog`] as of a moment.
+pub struct UptimeAt<'a> {
+    log: &'a UptimeLog,
+    ran: Cow<'a, Spans>,
+    now: Time,
+    maintenance: Option<&'a dyn Fn(MonitorId) -> Spans>,
+}
+
+impl<'a> UptimeAt<'a> {
+    pub(super) const fn new(log: &'a UptimeLog, ran: Cow<'a, Spans>, now: Time) -> Self {
+        Self {
+            log,
+            ran,
+            now,
+            maintenance: None,
+        }
+    }
+
+    /// Excludes the maintenance of each monitor and heartbeat from its observed time and its outages.
+    #[must_use]
+    pub fn excluding(self, maintenance: &'a dyn Fn(MonitorId) -> Spans) -> Self {
+        Self {
+            maintenance: Some(maintenance),
+            ..self
+        }
+    }
+
+    /// The figures of a monitor or heartbeat that exists since `created` and stands so now, one for
+    /// each of the spans. A span that began earlier begins with it, since nothing was promised of it
+    /// before; and none goes beyond now.
+    pub fn of<const N: usize>(
+        &self,
+        id: MonitorId,
+        created: Time,
+        judged: Judged,
+        spans: [Span; N],
+    ) -> [Uptime; N] {
+        let known = self.known(id, created, judged);
+        spans.map(|span| known.measure(span))
+    }
+
+    /// How it fared on each of the last so many days, as [`Self::of`] has it; the last one is today.
+    #[must_use]
+    pub fn daily(&self, id: MonitorId, created: Time, judged: Judged, days: u32) -> Daily {
+        let known = self.known(id, created, judged);
+        let today = self.now.floor(DAY);
+        let day = |back: u32| Span {
+            from: today - DAY * back,
+            to: today - DAY * back + DAY,
+        };
+        let whole = Span {
+            from: day(days.saturating_sub(1)).from,
+            to: self.now,
+        };
+        Daily {
+            whole: known.measure(whole),
+            days: (0..days)
+                .rev()
+                .map(|back| known.measure(day(back)))
+                .collect(),
+            outages: known.outages(whole),
+            periods: known.periods(whole),
+        }
+    }
+
+    /// When a monitor or heartbeat was up, down or unobserved within a window.
+    #[must_use]
+    pub fn timeline(&self, id: MonitorId, created: Time, judged: Judged, window: Span) -> Timeline {
+        let known = self.known(id, created, judged);
+        let window = known.promised(window);
+        let mut ran = Spans::default();
+        self.ran.within(window).for_each(|span| ran.add(span));
+        let outages = known.spans().filter(|(_, span)| is_met(*span, window));
+        Timeline {
+            ran,
+            outages: outages.collect(),
+            unjudged: known.unjudged,
+        }
+    }
+
+    fn known(&self, id: MonitorId, created: Time, judged: Judged) -> Known<'_> {
+        let now = self.now;
+        let past = self.log.past.get(&id);
+        let mut unjudged = past.map(|past| past.unjudged.clone()).unwrap_or_default();
+        let since = past.and_then(|past| past.unjudged_since);
+        let open = since.map(|from| Span { from, to: now });
+        let change = self.log.change(id, judged, now);
+        let change = change.map(|Mark { from, to, .. }| Span {
+            from,
+            to: to.unwrap_or(now),
+        });
+        let current = change.or(open);
+        current.into_iter().for_each(|span| unjudged.add(span));
+        let creation = Span {
+            from: created,
+            to: created + CREATION_MAX,
+        };
+        let first = unjudged.within(creation).next();
+        // In the millisecond of the first status, the current span is still empty.
+        if let Some(first) = first.or(current.filter(|span| span.from < creation.to)) {
+            unjudged.add(Span {
+                from: created,
+                to: first.to,
+            });
+        }
+        let maintenance = self.maintenance.map(|of| of(id)).unwrap_or_default();
+        let mut periods = Vec::new();
+        for (&(from, incident), &to) in past.into_iter().flat_map(|past| &past.outages) {
+            let period = OutagePeriod {
+                incident,
+                number: 0,
+                from,
+                to,
+                is_interrupted: false,
+            };
+            periods.extend(outside_maintenance(period, &maintenance, now));
+        }
+        Known {
+            at: self,
+            created,
+            unjudged: unjudged.into_iter().chain(maintenance.iter()).collect(),
+            maintenance,
+            down: periods.iter().map(|it| span_of(it, now)).collect(),
+            periods,
+        }
+    }
+}
+
+fn span_of(period: &OutagePeriod, now: Time) -> Span {
+    Span {
+        from: period.from,
+        to: period.to.unwrap_or(now),
+    }
+}
+
+/// The parts of an outage period that are not in a maintenance window.
+fn outside_maintenance(
+    period: OutagePeriod,
+    maintenance: &Spans,
+    now: Time,
+) -> impl Iterator<Item = OutagePeriod> {
+    // An ongoing period includes the current millisecond, and an instantaneous one its own.
+    let end = period.to.unwrap_or(now.moved(1));
+    let whole = Span {
+        from: period.from,
+        to: end.max(period.from.moved(1)),
+    };
+    maintenance.gaps(whole).map(move |part| {
+        let is_interrupted = part.to < whole.to;
+        OutagePeriod {
+            from: part.from,
+            to: is_interrupted.then_some(part.to).or(period.to),
+            is_interrupted,
+            ..period
+        }
+    })
+}
+
+/// What is known of a monitor or heartbeat as of a moment.
+struct Known<'a> {
+    at: &'a UptimeAt<'a>,
+    created: Time,
+    /// Includes `maintenance`.
+    unjudged: Spans,
+    maintenance: Spans,
+    down: Spans,
+    /// Oldest first, and not yet numbered.
+    periods: Vec<OutagePeriod>,
+}
+
+impl Known<'_> {
+    fn measure(&self, span: Span) -> Uptime {
+        let span = self.promised(span);
+        let count = count(self.spans(), span);
+        let (ran, maintenance) = (&self.at.ran, &self.maintenance);
+        Uptime::measure(span, ran, &self.unjudged, maintenance, &self.down, count)
+    }
+
+    /// What of a span anything can be said of.
+    fn promised(&self, span: Span) -> Span {
+        let to = span.to.min(self.at.now);
+        let from = span.from.max(self.created).min(to);
+        Span { from, to }
+    }
+
+    /// When it was down, and by which incident.
+    fn spans(&self) -> impl Iterator<Item = (IncidentId, Span)> {
+        let periods = self.periods.iter();
+        periods.map(|period| (period.incident, span_of(period, self.at.now)))
+    }
+
+    /// The outage periods that overlap a span, oldest first.
+    fn periods(&self, span: Span) -> Vec<OutagePeriod> {
+        let mut counts: HashMap<IncidentId, usize> = HashMap::new();
+        let numbered = self.periods.iter().map(|period| {
+            let number = counts.entry(period.incident).or_default();
+            *number += 1;
+            OutagePeriod {
+                number: *number,
+                ..*period
+            }
+        });
+        numbered
+            .filter(|period| period.to.is_none_or(|to| to >= span.from))
+            .collect()
+    }
+
+    /// The outages that met a span, the newest first.
+    fn outages(&self, span: Span) -> Vec<Outage> {
+        let span = self.promised(span);
+        let mut incidents: HashMap<IncidentId, (Time, Option<Time>, Spans)> = HashMap::new();
+        for period in &self.periods {
+            let (incident, from, to) = (period.incident, period.from, period.to);
+            let one = span_of(period, self.at.now);
+            if !is_met(one, span) {
+                continue;
+            }
+            let (begin, end, down) =
+                incidents
+                    .entry(incident)
+                    .or_insert((from, to, Spans::default()));
+            *begin = from.min(*begin);
+            *end = end.zip(to).map(|(end, to)| end.max(to));
+            down.add(one);
+        }
+        let outage = |(incident, (from, to, down)): (_, (_, _, Spans))| Outage {
+            incident,
+            from,
+            to,
+            down: down.length(),
+        };
+        let mut outages: Vec<Outage> = incidents.into_iter().map(outage).collect();
+        outages.sort_by_key(|one| std::cmp::Reverse((one.from, one.incident)));
+        outages
+    }
+}
+
+/// How many incidents were global in a span: one that narrowed and widened again is one.
+fn count(outages: impl Iterator<Item = (IncidentId, Span)>, span: Span) -> usize {
+    let met = outages.filter(|(_, one)| is_met(*one, span));
+    let mut incidents: Vec<IncidentId> = met.map(|(incident, _)| incident).collect();
+    incidents.sort_unstable();
+    incidents.dedup();
+    incidents.len()
+}
+
+/// Whether an outage was in a span, also one that was over at once.
+fn is_met(outage: Span, span: Span) -> bool {
+    outage.from < span.to && (outage.to > span.from || outage.from >= span.from)
+}

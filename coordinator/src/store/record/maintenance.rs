@@ -1,0 +1,57 @@
+//! Records of the maintenance log.
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::maintenance::{FormerIdentity, Record, RecordKey, Revision};
+use vigilmon_common::silence::Silence;
+
+use super::pb::maintenance_record::Kind;
+use super::{Invalid, Stored, id, name, pb, project, raw, required, time};
+
+/// The part of a record's key that follows the table.
+pub(super) fn key(key: RecordKey) -> Vec<u8> {
+    let (kind, id, at) = match key {
+        RecordKey::Revision(id, from) => (0, *id.as_bytes(), from),
+        RecordKey::Identity(id, until) => (1, *id.as_bytes(), until),
+    };
+    [&[kind][..], &id, &at.as_millis().to_be_bytes()].concat()
+}
+
+impl Stored for Record {
+    type Message = pb::MaintenanceRecord;
+    const NAME: &'static str = "maintenance record";
+
+    fn to_message(&self) -> pb::MaintenanceRecord {
+        let (at, kind) = match self {
+            Self::Revision(it) => (it.from, Kind::Window(Box::new(it.window.to_message()))),
+            Self::Identity(it) => {
+                let identity = pb::FormerIdentity {
+                    monitor: raw(it.monitor.as_bytes()),
+                    name: it.name.to_string(),
+                    labels: it.labels.clone().into_iter().collect(),
+                    project: project::field(it.project),
+                };
+                (it.until, Kind::Identity(identity))
+            }
+        };
+        pb::MaintenanceRecord {
+            at_ms: at.as_millis(),
+            kind: Some(kind),
+        }
+    }
+
+    fn from_message(m: pb::MaintenanceRecord) -> Result<Self, Invalid> {
+        Ok(match required(m.kind, "content")? {
+            Kind::Window(window) => Self::Revision(Box::new(Revision {
+                from: time(m.at_ms),
+                window: Silence::from_message(*window)?,
+            })),
+            Kind::Identity(it) => Self::Identity(FormerIdentity {
+                monitor: id(&it.monitor, MonitorId::from_bytes)?,
+                until: time(m.at_ms),
+                name: name(&it.name)?,
+                labels: it.labels.into_iter().collect(),
+                project: project::read(&it.project)?,
+            }),
+        })
+    }
+}
