@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use data_encoding::BASE64URL_NOPAD;
+use data_encoding::HEXLOWER;
 use subtle::ConstantTimeEq;
 use vigilmon_common::sign_in::password::Password;
 use vigilmon_common::sign_in::throttle::Throttle;
@@ -61,15 +61,11 @@ impl PagePasswordAccess {
         let client = client_key(page, client);
         let turn = self.wait_for_turn(&client).await?;
         self.verify(turn, page, &client, password).await?;
-        Ok(self.session(page, self.now() + SESSION_LIFETIME))
+        Ok(sign_session(&self.key, page, self.now() + SESSION_LIFETIME))
     }
 
     pub(crate) fn is_valid_session(&self, page: &StatusPage, session: &str) -> bool {
-        let expiry = session.split('.').next().and_then(|it| it.parse().ok());
-        expiry.map(Time::from_millis).is_some_and(|expires_at| {
-            let expected = self.session(page, expires_at);
-            bool::from(expected.as_bytes().ct_eq(session.as_bytes())) && self.now() < expires_at
-        })
+        session_expiry(&self.key, page, session).is_some_and(|expires_at| self.now() < expires_at)
     }
 
     /// Verifies HTTP Basic credentials. A reader's password is hashed only the first time.
@@ -81,9 +77,9 @@ impl PagePasswordAccess {
         password: &str,
     ) -> Result<(), Denial> {
         let client = client_key(page, client);
-        let reader = self.digest("reader", &format!("{client}\0{user}"));
-        let digest = self.digest("password", password);
-        let is_verified = || lock(&self.readers).check(&reader, &digest);
+        let reader = digest(&self.key, "reader", &format!("{client}\0{user}"));
+        let entered = digest(&self.key, "password", password);
+        let is_verified = || lock(&self.readers).check(&reader, &entered);
         if is_verified() {
             return Ok(());
         }
@@ -93,7 +89,7 @@ impl PagePasswordAccess {
             return Ok(());
         }
         self.verify(turn, page, &client, password).await?;
-        if lock(&self.readers).insert(reader, digest) {
+        if lock(&self.readers).insert(reader, entered) {
             self.metrics().page_password_evicted.inc();
         }
         Ok(())
@@ -128,19 +124,6 @@ impl PagePasswordAccess {
         Ok(())
     }
 
-    /// `EXPIRY.MAC`. It needs no storage, so it survives restarts and failovers.
-    fn session(&self, page: &StatusPage, expires_at: Time) -> String {
-        let expiry = expires_at.as_millis();
-        let claims = format!("{}\0{}\0{expiry}", page.id, hash_of(page));
-        let mac = BASE64URL_NOPAD.encode(&self.digest("session", &claims));
-        format!("{expiry}.{mac}")
-    }
-
-    fn digest(&self, purpose: &str, text: &str) -> Digest {
-        let input = format!("status page {purpose}\0{text}");
-        self.key.derive(input.as_bytes())
-    }
-
     fn throttled(&self, wait: Duration) -> Denial {
         self.metrics().page_password_throttled.inc();
         Denial::Throttled(wait)
@@ -160,6 +143,25 @@ impl PagePasswordAccess {
     }
 }
 
+/// `EXPIRY.MAC`. It needs no storage, so it survives restarts and failovers.
+fn sign_session(key: &SecretKey, page: &StatusPage, expires_at: Time) -> String {
+    let expiry = expires_at.as_millis();
+    let claims = format!("{}\0{}\0{expiry}", page.id, hash_of(page));
+    let mac = HEXLOWER.encode(&digest(key, "session", &claims));
+    format!("{expiry}.{mac}")
+}
+
+/// When a session expires, or `None` if it was not signed for this page and its current password.
+fn session_expiry(key: &SecretKey, page: &StatusPage, session: &str) -> Option<Time> {
+    let expires_at = Time::from_millis(session.split('.').next()?.parse().ok()?);
+    let expected = sign_session(key, page, expires_at);
+    bool::from(expected.as_bytes().ct_eq(session.as_bytes())).then_some(expires_at)
+}
+
+fn digest(key: &SecretKey, purpose: &str, text: &str) -> Digest {
+    key.derive(format!("status page {purpose}\0{text}").as_bytes())
+}
+
 /// Empty for a public page, which no password matches.
 fn hash_of(page: &StatusPage) -> &str {
     page.password.as_ref().map_or("", PasswordHash::expose)
@@ -176,4 +178,50 @@ fn client_key(page: &StatusPage, address: IpAddr) -> String {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_common::id::MonitorId;
+    use vigilmon_common::name::Name;
+    use vigilmon_common::status_page::{Known, StatusPageDraft};
+
+    use super::*;
+
+    fn page() -> StatusPage {
+        let draft = StatusPageDraft {
+            slug: "acme".to_owned(),
+            title: "Acme".to_owned(),
+            monitors: vec!["api".to_owned()],
+            password: Some(PasswordHash::new("hash".to_owned())),
+            ..StatusPageDraft::default()
+        };
+        let known = Known {
+            watched: &|name| Some((MonitorId::from_bytes([1; 16]), Name::parse(name).ok()?)),
+            public_url: "",
+        };
+        draft.check(&known).unwrap()
+    }
+
+    #[test]
+    fn the_expiry_of_a_session_cannot_be_altered() {
+        let (key, page) = (SecretKey::from_bytes(&[7; 32]), page());
+        let expires_at = Time::from_millis(1_000);
+        let session = sign_session(&key, &page, expires_at);
+        assert_eq!(session_expiry(&key, &page, &session), Some(expires_at));
+        for altered in [format!("9{session}"), format!("{session}0"), "1000.".to_owned(), String::new()] {
+            assert_eq!(session_expiry(&key, &page, &altered), None, "{altered}");
+        }
+        let other_key = SecretKey::from_bytes(&[8; 32]);
+        assert_eq!(session_expiry(&other_key, &page, &session), None);
+    }
+
+    #[test]
+    fn a_client_is_an_ipv4_address_or_an_ipv6_network() {
+        let key = |address: &str| client_key(&page(), address.parse().unwrap());
+        assert_ne!(key("192.0.2.1"), key("192.0.2.2"));
+        assert_eq!(key("192.0.2.1"), key("::ffff:192.0.2.1"));
+        assert_eq!(key("2001:db8::1"), key("2001:db8::ffff:2"));
+        assert_ne!(key("2001:db8::1"), key("2001:db8:0:1::1"));
+    }
 }
