@@ -55,6 +55,7 @@ mod overview;
 mod overview_size;
 mod pages;
 mod ping;
+mod private_pages;
 mod project_pages;
 mod project_regions;
 mod projects;

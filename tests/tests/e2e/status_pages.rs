@@ -99,6 +99,9 @@ fn a_page_is_made_changed_and_removed_by_flags() {
         "accent": "#1f5f8b",
         "language": "de",
         "host": null,
+        "password_protected": false,
+        "subscriptions": false,
+        "notify_after_seconds": 300,
         "posts": [],
     });
     assert_eq!(lasting(&cli, "acme"), expected);

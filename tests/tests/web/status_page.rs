@@ -57,6 +57,27 @@ fn readers_see_an_outage_a_notice_and_the_end_without_a_reload() {
 }
 
 #[test]
+fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    cli.ok(&["heartbeat", "add", "job", "--every", "25h"]);
+    cli.ok(&["status-page", "add", "acme", "--title", "Acme", "--monitors", "job", "--password", "sésame"]);
+    let has_form = "document.getElementById('password') !== null";
+    let browser = Browser::start();
+    browser.open(&up.url("/status/acme"));
+    wait_for(&browser, has_form);
+    assert_eq!(browser.accessibility_findings(), [""; 0]);
+    browser.eval("document.getElementById('password').value = 'sésame'");
+    browser.press("button");
+    wait_for(&browser, "document.title.endsWith('Acme')");
+
+    cli.ok(&["status-page", "edit", "acme", "--title", "Acme Cloud"]);
+    wait_for(&browser, "document.title.endsWith('Acme Cloud')");
+    cli.ok(&["status-page", "edit", "acme", "--password", "another"]);
+    wait_for(&browser, has_form);
+}
+
+#[test]
 fn a_page_is_read_by_everybody_in_every_language() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     up.cli().ok(&["demo", "break"]);

@@ -190,6 +190,31 @@ async fn a_mask_names_what_changes_and_an_etag_what_it_was_made_on() {
 }
 
 #[tokio::test]
+async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
+    let scene = Scene::start().await;
+    watch(&scene).await;
+    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let settings = |page: v1::StatusPage| (page.password, page.subscriptions, page.notify_after.map(|it| it.seconds));
+    let private = v1::StatusPage {
+        password: Some("canary".to_owned()),
+        subscriptions: Some(true),
+        notify_after: Some(prost_types::Duration::default()),
+        ..page("acme", &["api"])
+    };
+    pages.create_status_page(creation(private)).await.unwrap();
+
+    let replaced = pages.update_status_page(change(page("", &["shop"]), &[]));
+    let kept = (Some("…".to_owned()), Some(true), Some(0));
+    assert_eq!(settings(replaced.await.unwrap().into_inner()), kept);
+
+    let mask = ["password", "subscriptions", "notify_after"];
+    let reset = pages.update_status_page(change(page("", &[]), &mask));
+    let defaults = (Some(String::new()), Some(false), Some(300));
+    assert_eq!(settings(reset.await.unwrap().into_inner()), defaults);
+    scene.stop().await;
+}
+
+#[tokio::test]
 async fn everything_wrong_with_a_page_is_said_at_once() {
     let scene = Scene::start().await;
     watch(&scene).await;

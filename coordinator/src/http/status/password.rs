@@ -190,3 +190,6 @@ fn status(denial: Option<Denial>) -> (StatusCode, HeaderMap) {
     let seconds = HeaderValue::from(wait.as_secs() + u64::from(wait.subsec_nanos() > 0));
     (status, HeaderMap::from_iter([(RETRY_AFTER, seconds)]))
 }
+
+#[cfg(test)]
+mod tests;
