@@ -61,7 +61,17 @@ fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     cli.ok(&["heartbeat", "add", "job", "--every", "25h"]);
-    cli.ok(&["status-page", "add", "acme", "--title", "Acme", "--monitors", "job", "--password", "sésame"]);
+    cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "job",
+        "--password",
+        "sésame",
+    ]);
     let has_form = "document.getElementById('password') !== null";
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));

@@ -209,7 +209,12 @@ mod tests {
         let expires_at = Time::from_millis(1_000);
         let session = sign_session(&key, &page, expires_at);
         assert_eq!(session_expiry(&key, &page, &session), Some(expires_at));
-        for altered in [format!("9{session}"), format!("{session}0"), "1000.".to_owned(), String::new()] {
+        for altered in [
+            format!("9{session}"),
+            format!("{session}0"),
+            "1000.".to_owned(),
+            String::new(),
+        ] {
             assert_eq!(session_expiry(&key, &page, &altered), None, "{altered}");
         }
         let other_key = SecretKey::from_bytes(&[8; 32]);

@@ -194,7 +194,13 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
     let scene = Scene::start().await;
     watch(&scene).await;
     let mut pages = StatusPageServiceClient::new(scene.authorized());
-    let settings = |page: v1::StatusPage| (page.password, page.subscriptions, page.notify_after.map(|it| it.seconds));
+    let settings = |page: v1::StatusPage| {
+        (
+            page.password,
+            page.subscriptions,
+            page.notify_after.map(|it| it.seconds),
+        )
+    };
     let private = v1::StatusPage {
         password: Some("canary".to_owned()),
         subscriptions: Some(true),

@@ -15,7 +15,14 @@ use crate::http::testkit::{Answer, PATIENCE, Scene};
 const PASSWORD: &str = "sé:same +&";
 const FORM: &str = "password=s%C3%A9%3Asame+%2B%26";
 const DOMAIN: &str = "acme.example.com";
-const PATHS: [&str; 6] = ["", "/summary.json", "/feed.atom", "/badge/import.svg", "/logo", "/missing"];
+const PATHS: [&str; 6] = [
+    "",
+    "/summary.json",
+    "/feed.atom",
+    "/badge/import.svg",
+    "/logo",
+    "/missing",
+];
 
 /// A hash with the cheapest parameters.
 fn hash(password: &str) -> PasswordHash {
@@ -52,7 +59,9 @@ fn draft(slug: &str, password: Option<&str>) -> StatusPageDraft {
 async fn save(scene: &Scene, draft: StatusPageDraft) -> StatusPage {
     let stored = scene.engine.status_page(&draft.slug).ok();
     let over = stored.map(|stored| (stored.page.id, None));
-    let saved = scene.engine.save_status_page(Actor::coordinator(), draft, over);
+    let saved = scene
+        .engine
+        .save_status_page(Actor::coordinator(), draft, over);
     saved.await.unwrap()
 }
 
@@ -87,7 +96,11 @@ fn basic(user: &str, password: &str) -> String {
 }
 
 fn cookie(signed_in: &Answer) -> String {
-    let (pair, _) = signed_in.header("set-cookie").unwrap().split_once(';').unwrap();
+    let (pair, _) = signed_in
+        .header("set-cookie")
+        .unwrap()
+        .split_once(';')
+        .unwrap();
     format!("cookie: other=1; {pair}\r\n")
 }
 
@@ -97,7 +110,12 @@ async fn every_route_requires_the_password_and_reveals_nothing() {
     let id = scene.engine.status_page("acme").unwrap().page.id;
     let by_id = format!("/status/{id}");
     let forwarded = format!("x-forwarded-host: {DOMAIN}\r\n");
-    let routes = [("x", "/status/acme", ""), ("x", by_id.as_str(), ""), (DOMAIN, "/", ""), ("x", "/", forwarded.as_str())];
+    let routes = [
+        ("x", "/status/acme", ""),
+        ("x", by_id.as_str(), ""),
+        (DOMAIN, "/", ""),
+        ("x", "/", forwarded.as_str()),
+    ];
     for (host, page, headers) in routes {
         for path in PATHS.into_iter().chain(["/live", "/subscribe"]) {
             for method in ["GET", "HEAD", "POST", "OPTIONS"] {
@@ -116,7 +134,10 @@ async fn every_route_requires_the_password_and_reveals_nothing() {
     }
     let signed_in = get(&scene, "acme/summary.json", &basic("", PASSWORD)).await;
     let conditional = format!("if-none-match: {}\r\n", signed_in.header("etag").unwrap());
-    assert_eq!(get(&scene, "acme/summary.json", &conditional).await.status, 401);
+    assert_eq!(
+        get(&scene, "acme/summary.json", &conditional).await.status,
+        401
+    );
     scene.stop().await;
 }
 
@@ -175,8 +196,15 @@ async fn the_form_is_translated_and_posts_to_its_page() {
     };
     save(&scene, german).await;
     let rejected = submit(&scene, "acme", "password=canary").await;
-    assert_eq!((rejected.status, rejected.header("set-cookie")), (401, None));
-    assert!(rejected.body.contains(&Texts::of(Language::German).password_wrong));
+    assert_eq!(
+        (rejected.status, rejected.header("set-cookie")),
+        (401, None)
+    );
+    assert!(
+        rejected
+            .body
+            .contains(&Texts::of(Language::German).password_wrong)
+    );
     assert!(!rejected.body.contains("canary"));
     scene.stop().await;
 }
@@ -185,15 +213,29 @@ async fn the_form_is_translated_and_posts_to_its_page() {
 async fn a_session_is_scoped_to_its_page() {
     let scene = start().await;
     let other = save(&scene, draft("acme2", Some(PASSWORD))).await;
-    let acme = scene.engine.status_page("acme").unwrap().page.id.to_string();
+    let acme = scene
+        .engine
+        .status_page("acme")
+        .unwrap()
+        .page
+        .id
+        .to_string();
     let https = "origin: https://acme.example.com\r\n";
     for (host, target, headers, path) in [
         ("x", "POST /status/acme", "", "/status/acme"),
-        ("x", format!("POST /status/{acme}").as_str(), "", "/status/acme"),
+        (
+            "x",
+            format!("POST /status/{acme}").as_str(),
+            "",
+            "/status/acme",
+        ),
         (DOMAIN, "POST /", https, "/"),
     ] {
         let answer = send(&scene, host, target, headers, FORM).await;
-        assert_eq!((answer.status, answer.header("location")), (303, Some(path)));
+        assert_eq!(
+            (answer.status, answer.header("location")),
+            (303, Some(path))
+        );
         let attributes = answer.header("set-cookie").unwrap();
         assert!(attributes.contains(&format!("; path={path}; httponly; samesite=lax;")));
         assert_eq!(attributes.ends_with("; secure"), headers == https);
@@ -217,7 +259,12 @@ async fn guesses_are_throttled_without_locking_out_verified_visitors() {
 
     for _ in 0..FAILURES_MAX / 2 {
         assert_eq!(submit(&scene, "acme", "password=guess").await.status, 401);
-        assert_eq!(get(&scene, "acme/feed.atom", &basic("reader", "guess")).await.status, 401);
+        assert_eq!(
+            get(&scene, "acme/feed.atom", &basic("reader", "guess"))
+                .await
+                .status,
+            401
+        );
     }
     for throttled in [
         submit(&scene, "acme", FORM).await,
@@ -249,7 +296,10 @@ async fn concurrent_correct_attempts_are_not_throttled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_change_of_the_password_ends_sessions_and_verified_credentials() {
     let scene = start().await;
-    let visitors = [cookie(&submit(&scene, "acme", FORM).await), basic("", PASSWORD)];
+    let visitors = [
+        cookie(&submit(&scene, "acme", FORM).await),
+        basic("", PASSWORD),
+    ];
     let retitled = StatusPageDraft {
         title: "Acme".to_owned(),
         ..draft("acme", Some(PASSWORD))
