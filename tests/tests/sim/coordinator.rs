@@ -21,7 +21,9 @@ use crate::mutants::Mutant;
 use crate::outbox;
 use crate::simulation::{CoordinatorClock, Sim};
 use crate::store::WatchedState;
-use crate::world::{BEGIN, HOOK, JOB_EVERY, JOB_GRACE, MAIL, PAGER, RECEIVERS, World, secs};
+use crate::world::{
+    BEGIN, ESCALATE_AFTER, HOOK, JOB_EVERY, JOB_GRACE, MAIL, PAGER, RECEIVERS, World, secs,
+};
 
 pub(crate) struct Coordinator {
     pub(crate) sim: Arc<Sim>,
@@ -44,11 +46,11 @@ impl Coordinator {
             change(&mut constants);
         }
         let state = Arc::new(WatchedState::new(sim, &stores.state));
-        let (added, rows) = mpsc::unbounded_channel();
+        let (mailbox, inputs) = mpsc::unbounded_channel();
         let options = engine::Options {
             stores: Stores::new(state.clone(), stores.history.clone()),
             clock: Arc::new(CoordinatorClock(sim.clone())),
-            notifier: Arc::new(outbox::Mailbox(added)),
+            notifier: Arc::new(outbox::Mailbox(mailbox)),
             metrics: Arc::new(Metrics::new()),
             owners: sim.world.owners,
             public_url: "https://vigilmon.example.com".to_owned(),
@@ -67,7 +69,7 @@ impl Coordinator {
             unnoticed: Mutex::default(),
             tasks,
         });
-        coordinator.spawn(outbox::run(coordinator.clone(), rows));
+        coordinator.spawn(outbox::run(coordinator.clone(), inputs));
         *sim.coordinator.lock().unwrap() = Some(coordinator.clone());
         coordinator
     }
@@ -141,7 +143,8 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             grace: Some(JOB_GRACE),
             ..HeartbeatDraft::default()
         };
-        let spec = draft.check(&Default::default()).unwrap();
+        let mut spec = draft.check(&Default::default()).unwrap();
+        spec.depends_on = world.parent_ids(world.node(id));
         let token = PingToken {
             digest: [job as u8; 32],
             sealed: Vec::new(),
@@ -164,7 +167,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             project: Default::default(),
         })));
     }
-    changes.push(Change::PutRoute(Box::new(Route {
+    let all = Route {
         id: RouteId::from_bytes([1; 16]),
         name: Name::parse("all").unwrap(),
         severity: Vec::new(),
@@ -172,16 +175,30 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         monitors: Vec::new(),
         events: Vec::new(),
         scopes: vec![Scope::Global, Scope::Regional],
-        to: vec![channel(HOOK), channel(MAIL)],
-        then: vec![Step {
-            after: secs(60),
-            to: vec![channel(PAGER)],
-        }],
+        to: vec![channel(HOOK)],
+        then: Vec::new(),
         remind: None,
         created_at: BEGIN,
         version: 1,
         project: Default::default(),
-    })));
+    };
+    // An empty list matches all of them.
+    let routed = (0..world.nodes())
+        .filter(|&node| !world.hook_only.is_empty() && world.is_routed(node, MAIL));
+    let on_call = Route {
+        id: RouteId::from_bytes([2; 16]),
+        name: Name::parse("on-call").unwrap(),
+        monitors: routed
+            .map(|node| Name::parse(&world.name(node)).unwrap())
+            .collect(),
+        to: vec![channel(MAIL)],
+        then: vec![Step {
+            after: ESCALATE_AFTER,
+            to: vec![channel(PAGER)],
+        }],
+        ..all.clone()
+    };
+    changes.extend([all, on_call].map(Box::new).map(Change::PutRoute));
     let stores = memory::stores(Epoch::from_bytes([1; 16]));
     stores.state.commit(changes).await.unwrap();
     stores

@@ -1,6 +1,8 @@
 //! What goes wrong, and when. Each world has some sorts of faults often and others never: with all at once, they would
 //! hide each other.
 
+pub(crate) mod holds;
+
 use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
@@ -85,6 +87,16 @@ pub(crate) enum Kind {
     Acknowledge,
     JobStops {
         job: usize,
+    },
+    /// An operator creates a maintenance window, and removes it at the end of the fault, unless that has no duration.
+    Maintenance {
+        /// `None` for all of them.
+        node: Option<usize>,
+        /// `None` for all of them.
+        receiver: Option<usize>,
+        /// In seconds. A negative value tries to backdate the window.
+        starts_in: i64,
+        lasts: Duration,
     },
 }
 

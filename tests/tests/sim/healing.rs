@@ -1,6 +1,7 @@
 //! The second part of a run: all faults are over, but dead agents stay dead. What is open must end in time; then single
 //! faults must be told in time; at last nothing may be lost.
 
+mod dependencies;
 mod rollout;
 
 use std::collections::BTreeSet;
@@ -16,9 +17,9 @@ use vigilmon_coordinator::store::ResultQuery;
 
 use crate::dice::Dice;
 use crate::faults::{FOR_EVER, Fault, Kind};
-use crate::oracle::{Record, Saw, required, window};
+use crate::oracle::{Record, Saw, audit_uptime, required, window};
 use crate::simulation::Sim;
-use crate::world::{JOB_EVERY, JOB_GRACE, secs};
+use crate::world::{JOB_EVERY, JOB_GRACE, World, secs};
 
 /// A dead session is noticed within 15 s, and its agent keeps its monitors and votes for 60 s.
 const SETTLING: Duration = secs(90);
@@ -40,6 +41,9 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
     healing.agents_have_their_monitors();
     healing.incidents_end().await;
     healing.outages().await;
+    if World::has_dependencies(sim.world.seed) {
+        healing.dependent_outage().await;
+    }
     match healing.dice.below(4) {
         0 => healing.blind_region().await,
         1 => healing.stopped_job().await,
@@ -57,6 +61,9 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
         )
         .await;
     healing.results_are_stored().await;
+    if World::has_windows(sim.world.seed) {
+        audit_uptime(sim).await;
+    }
 }
 
 /// How soon a recovery is known.
@@ -221,10 +228,17 @@ impl<'a> Healing<'a> {
         .await;
     }
 
-    /// A monitor without an incident that can reach its quorum and shares its host, and so its budget, with no other.
+    /// The first of [`Self::monitors_to_time`] whose notifications wait for no ancestor.
     fn monitor_to_time(&self) -> Option<(usize, MonitorSpec)> {
+        let mut monitors = self.monitors_to_time().into_iter();
+        monitors.find(|(monitor, _)| self.sim.record().graph.parents[*monitor].is_empty())
+    }
+
+    /// The monitors without an incident that can reach their quorum and share their host, and so its budget, with no
+    /// other.
+    fn monitors_to_time(&self) -> Vec<(usize, MonitorSpec)> {
         let sim = self.sim;
-        let fit = self.monitors.iter().find(|(monitor, spec)| {
+        let fit = self.monitors.iter().filter(|(monitor, spec)| {
             let on_its_host = self
                 .monitors
                 .iter()
@@ -233,7 +247,7 @@ impl<'a> Healing<'a> {
                 && self.watching(spec).len() >= required(spec)
                 && sim.record().monitors[*monitor].open.is_none()
         });
-        fit.cloned()
+        fit.cloned().collect()
     }
 
     /// One or several outages of one monitor.

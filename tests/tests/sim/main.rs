@@ -4,8 +4,10 @@ mod agent;
 mod coordinator;
 mod dice;
 mod faults;
+mod graph;
 mod healing;
 mod link;
+mod maintenance;
 mod mutants;
 mod oracle;
 mod outbox;
@@ -17,6 +19,7 @@ mod world;
 
 use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -46,7 +49,7 @@ const REGRESSIONS: &[u64] = &[
 ];
 /// What the default seeds must reach, or the oracles would judge nothing.
 const HOURS_MIN: f64 = 1000.0;
-const SITUATIONS: [&str; 16] = [
+const SITUATIONS: [&str; 24] = [
     "back-fills",
     "blind regions",
     "escalations",
@@ -54,18 +57,28 @@ const SITUATIONS: [&str; 16] = [
     "global incidents",
     "graceful shutdowns",
     "kills at the commit of an incident",
+    "outages excluded from uptime",
+    "outages suppressed by a window",
+    "outages suppressed by an ancestor",
+    "outages that outlast a window",
+    "outages that outlast an ancestor's",
     "outages timed",
     "outages timed after a rollout",
+    "outages timed with dependencies",
     "quarantines",
+    "receivers that an ancestor does not cover",
     "refuted incidents",
     "regional incidents",
     "repeated messages",
     "rollouts",
     "unobserved ends",
     "widenings",
+    "windows ended early",
 ];
 /// So many seeds run twice.
 const REPEATED: usize = 50;
+/// So do these, which have both dependencies and maintenance windows.
+const REPEATED_WITH_HOLDS: Range<u64> = 900..910;
 /// So many failing seeds are reduced and shown.
 const SHOWN: usize = 3;
 
@@ -129,8 +142,9 @@ fn are_clean(seeds: &[u64]) -> bool {
     let (took, cpu) = (began.elapsed(), cpu_time() - cpu_before);
     let (mut hash, mut counts, mut failed) = (DefaultHasher::new(), Counts::new(), Vec::new());
     for (place, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
+        let is_repeated = place < REPEATED || REPEATED_WITH_HOLDS.contains(&seed);
         assert!(
-            place >= REPEATED || run(seed, None).hash == report.hash,
+            !is_repeated || run(seed, None).hash == report.hash,
             "two runs of seed {seed} produced different traces"
         );
         report.hash.hash(&mut hash);
@@ -205,9 +219,9 @@ fn show(seed: u64, with_trace: bool) -> bool {
 }
 
 fn catch_all_mutants(seeds: &[u64]) -> bool {
-    let caught = in_parallel(MUTANTS, |&(_, mutant, promise, first)| {
+    let caught = in_parallel(MUTANTS, |&(name, mutant, promise, first)| {
         let (earlier, later) = seeds.split_at(seeds.partition_point(|&seed| seed < first));
-        later.iter().chain(earlier).find_map(|&seed| {
+        let caught = later.iter().chain(earlier).find_map(|&seed| {
             let violation = run(seed, Some(mutant))
                 .violation
                 .filter(|it| it.promise.contains(promise))?;
@@ -215,16 +229,15 @@ fn catch_all_mutants(seeds: &[u64]) -> bool {
                 .violation
                 .is_none()
                 .then_some((seed, violation))
-        })
-    });
-    for ((name, ..), caught) in MUTANTS.iter().zip(&caught) {
-        match caught {
+        });
+        match &caught {
             Some((seed, violation)) => {
                 println!("mutant: {name}\n  seed {seed}: {}", violation.promise)
             }
             None => println!("mutant: {name}\n  SURVIVED"),
         }
-    }
+        caught
+    });
     let count = caught.iter().flatten().count();
     println!("mutants: {count} of {} caught\n", MUTANTS.len());
     count == MUTANTS.len()

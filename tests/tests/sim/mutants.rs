@@ -32,6 +32,11 @@ pub(crate) enum Defect {
     PingsDropped,
     DepartureNoticedLate,
     ReplacementIgnored,
+    DependenciesNotStored,
+    ReleaseIgnored,
+    WindowsNotStored,
+    EarlyWindowEndIgnored,
+    MaintenanceNotStored,
 }
 
 use Defect::*;
@@ -79,4 +84,12 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a departed agent keeps its monitors", Part(DepartureNoticedLate), "checked within one interval", 12),
     ("a vanished agent counts a minute too long", Part(DepartureNoticedLate), "vanished agent", 1157),
     ("a replacement's results are dropped", Part(ReplacementIgnored), "regains its quorum", 42),
+    ("dependencies are not loaded", Part(DependenciesNotStored), "not notified of its dependents", 850),
+    ("the outbox misses the end of a hold", Part(ReleaseIgnored), "outlasts its ancestor's", 875),
+    ("the grace period is half as long", Number(|it| it.dependency_grace /= 2), "during its grace period", 850),
+    ("the grace period is ten times as long", Number(|it| it.dependency_grace *= 10), "outlasts its ancestor's", 880),
+    ("ancestors are not checked", Number(|it| it.dependency_confirmation_max = Duration::ZERO), "before its ancestor", 850),
+    ("a restart forgets maintenance windows", Part(WindowsNotStored), "inside a maintenance window", 954),
+    ("the outbox misses the early end of a window", Part(EarlyWindowEndIgnored), "outlasts its window", 968),
+    ("a restart forgets past maintenance", Part(MaintenanceNotStored), "time in maintenance windows", 951),
 ];

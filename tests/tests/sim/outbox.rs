@@ -23,14 +23,30 @@ use crate::simulation::Sim;
 use crate::world::{MAIL, millis, secs};
 
 pub(crate) const RETRY_AFTER: Duration = secs(45);
+/// The longest sleep, and therefore the time within which a clock change is noticed.
+pub(crate) const SLEEP_MAX: Duration = secs(30);
 
-pub(crate) struct Mailbox(pub(crate) mpsc::UnboundedSender<Vec<Row>>);
+pub(crate) struct Mailbox(pub(crate) mpsc::UnboundedSender<Input>);
+
+impl Mailbox {
+    fn send(&self, input: Input) {
+        // The process may be dead.
+        let _ = self.0.send(input);
+    }
+}
 
 #[tonic::async_trait]
 impl Notifier for Mailbox {
     fn added(&self, rows: Vec<Row>) {
-        // The process may be dead.
-        let _ = self.0.send(rows);
+        self.send(Input::Added(rows));
+    }
+
+    fn silence_ended(&self) {
+        self.send(Input::SilenceEnded);
+    }
+
+    fn holds_changed(&self, incidents: Vec<IncidentId>) {
+        self.send(Input::HoldsChanged(incidents));
     }
 
     fn channel_changed(&self, _: &Channel) {}
@@ -42,7 +58,7 @@ impl Notifier for Mailbox {
 
 pub(crate) async fn run(
     coordinator: Arc<Coordinator>,
-    mut added: mpsc::UnboundedReceiver<Vec<Row>>,
+    mut mailbox: mpsc::UnboundedReceiver<Input>,
 ) -> Option<()> {
     let Coordinator {
         sim, engine, state, ..
@@ -52,9 +68,16 @@ pub(crate) async fn run(
     let mut delivery = Delivery::new(Limits::default());
     delivery.set_takes_digests(channel(MAIL), true);
     let mut answers = BTreeMap::new();
-    let mut input = Input::Added(state.load().await.ok()?.rows.into_values().collect());
+    let stored = state.load().await.ok()?.rows.into_values().collect();
+    // As in the product, held rows are evaluated again after a start.
+    let mut inputs = vec![Input::Added(stored), Input::SilenceEnded];
     loop {
-        if let Input::Added(rows) = &mut input
+        inputs.retain(|input| match input {
+            Input::SilenceEnded => !sim.has(Defect::EarlyWindowEndIgnored),
+            Input::HoldsChanged(_) => !sim.has(Defect::ReleaseIgnored),
+            _ => true,
+        });
+        if let Some(Input::Added(rows)) = inputs.first_mut()
             && sim.has(Defect::OutboxWithoutOrder)
         {
             for row in rows.iter_mut().filter(|row| !row.is_waiting()) {
@@ -63,7 +86,7 @@ pub(crate) async fn run(
         }
         let (now, stepped) = steps.now();
         let mut effects = delivery::Effects::default();
-        for input in stepped.map(Input::ClockSet).into_iter().chain([input]) {
+        for input in stepped.map(Input::ClockSet).into_iter().chain(inputs) {
             effects.then(delivery.on(input, now, &mut || engine.next_row()));
         }
         if !effects.changes.is_empty() {
@@ -101,12 +124,12 @@ pub(crate) async fn run(
             .keys()
             .map(|(at, _)| *at)
             .chain(due)
-            .fold(sim.now() + secs(30), Duration::min);
-        input = match (
-            timeout_at(sim.instant(wake), added.recv()).await,
+            .fold(sim.now() + SLEEP_MAX, Duration::min);
+        let input = match (
+            timeout_at(sim.instant(wake), mailbox.recv()).await,
             answers.first_entry(),
         ) {
-            (Ok(rows), _) => Input::Added(rows?),
+            (Ok(input), _) => input?,
             (Err(_), Some(first)) if first.key().0 <= sim.now() => Input::Finished {
                 row: first.key().1,
                 answer: first.remove(),
@@ -114,6 +137,7 @@ pub(crate) async fn run(
             },
             (Err(_), _) => Input::Tick,
         };
+        inputs = vec![input];
     }
 }
 

@@ -87,6 +87,17 @@ impl StateStore for WatchedState {
                 incident.named.clear();
             }
         }
+        if self.sim.has(Defect::DependenciesNotStored) {
+            for monitor in state.monitors.values_mut() {
+                monitor.spec.depends_on.clear();
+            }
+        }
+        if self.sim.has(Defect::WindowsNotStored) {
+            state.silences.clear();
+        }
+        if self.sim.has(Defect::MaintenanceNotStored) {
+            state.maintenance = Default::default();
+        }
         if self.sim.has(Defect::OutboxNotReloaded) {
             state.rows.clear();
         }

@@ -8,13 +8,14 @@ use vigilmon_common::heartbeat::{Method, Signal};
 use vigilmon_coordinator::engine::{Actor, PingRequest};
 use vigilmon_coordinator::store::memory::MemoryHistory;
 
-use crate::agent;
 use crate::coordinator::{Coordinator, configured_stores};
 use crate::dice::Dice;
 use crate::faults::{Fault, Kind, Moment};
 use crate::mutants::Defect;
+use crate::oracle::watch_deadlines;
 use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, secs};
+use crate::{agent, maintenance};
 
 pub(crate) async fn run(sim: &Arc<Sim>) {
     let world = &sim.world;
@@ -25,6 +26,9 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
     }
     for job in 0..world.jobs.len() {
         tokio::spawn(ping(sim.clone(), job));
+    }
+    if world.has_holds() {
+        tokio::spawn(watch_deadlines(sim.clone()));
     }
     for &fault in &world.faults {
         tokio::spawn(operate(sim.clone(), fault));
@@ -47,19 +51,25 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
         coordinator = Coordinator::start(sim, &stores).await;
     }
     sim.sleep_until(world.trouble).await;
+    maintenance::remove_all(sim).await;
+}
+
+pub(crate) fn operator() -> Actor {
+    Actor {
+        name: "operator".to_owned(),
+    }
 }
 
 /// What operators do. Their commands may be refused, or die with the coordinator: the oracles go by what was committed.
 async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
     sim.sleep_until(fault.at).await;
     let engine = || Some(sim.coordinator()?.engine.clone());
-    let by = || Actor {
-        name: "operator".to_owned(),
-    };
     match fault.kind {
         Kind::ClockSet { seconds } => {
             sim.clock_ahead.fetch_add(seconds * 1000, Ordering::Relaxed);
+            sim.trace(format_args!("the clock is moved by {seconds} s"));
             sim.record().clock_set_at = Some(sim.now());
+            sim.record().clock_was_set_back |= seconds < 0;
         }
         Kind::Edit {
             monitor,
@@ -72,33 +82,46 @@ async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
             } else {
                 url.rsplit('/').next()?.parse().unwrap()
             };
-            let draft = sim.world.draft(monitor, path, &mut Dice(seed));
-            engine()?
-                .update_monitor(by(), &format!("m{monitor}"), None, |_| Ok(draft))
+            let (engine, mut dice) = (engine()?, Dice(seed));
+            let mut draft = sim.world.draft(monitor, path, &mut dice);
+            // Most parents stay, unless they were removed.
+            let parents = sim.world.graph.parents[monitor].iter();
+            let parents = parents.map(|&parent| sim.world.name(parent));
+            let parents = parents.filter(|name| engine.watched(name).is_some() && dice.percent(70));
+            draft.depends_on = Some(parents.collect());
+            engine
+                .update_monitor(operator(), &format!("m{monitor}"), None, |_| Ok(draft))
                 .await
                 .ok()?;
         }
         Kind::Pause { monitor } => {
             let name = format!("m{monitor}");
-            engine()?.pause_monitor(by(), &name, true).await.ok()?;
+            engine()?
+                .pause_monitor(operator(), &name, true)
+                .await
+                .ok()?;
             sim.sleep_until(fault.until).await;
-            engine()?.pause_monitor(by(), &name, false).await.ok()?;
+            engine()?
+                .pause_monitor(operator(), &name, false)
+                .await
+                .ok()?;
         }
         Kind::Remove { monitor } => engine()?
-            .remove_monitor(by(), &format!("m{monitor}"), None)
+            .remove_monitor(operator(), &format!("m{monitor}"), None)
             .await
             .ok()?,
         Kind::AgentRevoked { agent } => {
             engine()?
-                .revoke_agent(by(), &format!("a{agent}"))
+                .revoke_agent(operator(), &format!("a{agent}"))
                 .await
                 .ok()?;
         }
         Kind::AgentAdded { agent } => agent::supervise(sim.clone(), agent).await,
+        Kind::Maintenance { .. } => maintenance::operate(&sim, fault).await?,
         Kind::Acknowledge => {
             for incident in engine()?.incidents(true) {
                 engine()?
-                    .acknowledge(by(), incident.id, String::new())
+                    .acknowledge(operator(), incident.id, String::new())
                     .await
                     .ok()?;
             }

@@ -2,6 +2,7 @@
 //!
 //! All of them are known by their numbers. Times are true ones, counted from the beginning.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use vigilmon_common::time::Time;
 
 use crate::dice::Dice;
 use crate::faults::{self, Fault};
+use crate::graph::Graph;
 
 /// What a right wall clock shows at the beginning.
 pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);
@@ -21,6 +23,8 @@ pub(crate) const RECEIVERS: [&str; 3] = ["hook", "mail", "pager"];
 pub(crate) const HOOK: usize = 0;
 pub(crate) const MAIL: usize = 1;
 pub(crate) const PAGER: usize = 2;
+/// The delay of the escalation step that notifies the pager.
+pub(crate) const ESCALATE_AFTER: Duration = secs(60);
 pub(crate) const JOB_EVERY: Duration = secs(60);
 pub(crate) const JOB_GRACE: Duration = secs(20);
 /// The most agents that one rollout replaces in a region.
@@ -50,6 +54,10 @@ pub(crate) struct World {
     pub(crate) hosts: usize,
     pub(crate) monitors: Vec<Monitor>,
     pub(crate) jobs: Vec<MonitorId>,
+    /// The dependencies at the beginning. Edits only remove and restore them.
+    pub(crate) graph: Graph,
+    /// The nodes that notify only the webhook.
+    pub(crate) hook_only: BTreeSet<usize>,
     pub(crate) owners: usize,
     pub(crate) flap_hold: Duration,
     /// For how long faults strike.
@@ -58,12 +66,29 @@ pub(crate) struct World {
 }
 
 impl World {
+    /// Dependencies and windows are limited to ranges that contain no regression seed and no seed that catches a mutant
+    /// of another feature.
+    pub(crate) fn has_dependencies(seed: u64) -> bool {
+        (850..950).contains(&(seed % 1000))
+    }
+
+    pub(crate) fn has_windows(seed: u64) -> bool {
+        seed % 1000 >= 900
+    }
+
+    /// Whether a dependency or a maintenance window can hold notifications.
+    pub(crate) fn has_holds(&self) -> bool {
+        Self::has_dependencies(self.seed) || Self::has_windows(self.seed)
+    }
+
     pub(crate) fn new(seed: u64) -> Self {
         let dice = &mut Dice(seed);
         let regions = 0..dice.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 6, 7]);
         let monitors = dice.pick(&[1, 1, 2, 2, 3, 4, 7, 10]);
         // Only among many are five less than 30 %. They are slow, so they are rare.
         let monitors = if seed % 50 == 49 { 20 } else { monitors };
+        let has_dependencies = Self::has_dependencies(seed);
+        let monitors = monitors.max(if has_dependencies { 3 } else { 1 });
         let agents = regions
             .clone()
             .flat_map(|region| vec![region; dice.pick(&[1, 1, 1, 1, 1, 2, 2, 3])]);
@@ -81,11 +106,17 @@ impl World {
             jobs: (0..dice.pick(&[0, 0, 1, 2]))
                 .map(|_| MonitorId::from_bytes(dice.id()))
                 .collect(),
+            graph: Graph::default(),
+            hook_only: BTreeSet::new(),
             owners: dice.pick(&[1, 1, 2]),
             flap_hold: secs(dice.pick(&[0, 90, 90, 180, 180, 1200])),
             trouble: secs(dice.pick(&[420, 600, 900, 1800])),
             faults: Vec::new(),
         };
+        // Monitors on the same host always fail together.
+        if has_dependencies && dice.percent(80) {
+            world.hosts = monitors;
+        }
         for monitor in 0..monitors {
             let spec = world
                 .draft(monitor, 0, dice)
@@ -97,6 +128,11 @@ impl World {
         }
         world.initial_agents = world.agents.len();
         world.faults = faults::plan(&world, dice);
+        world.graph = Graph::without_edges(world.nodes());
+        if has_dependencies {
+            world.add_dependencies(dice);
+        }
+        faults::holds::add(&mut world, dice);
         // Rollouts are limited to some seeds to save time, and so that the regression seeds keep their faults.
         if seed % 10 == 7 {
             faults::add_rollouts(&mut world, dice);
@@ -109,6 +145,50 @@ impl World {
             world.spare_agents = first..world.agents.len();
         }
         world
+    }
+
+    fn add_dependencies(&mut self, dice: &mut Dice) {
+        self.graph = Graph::generate(self.nodes(), dice);
+        for monitor in 0..self.monitors.len() {
+            self.monitors[monitor].spec.depends_on = self.parent_ids(monitor);
+        }
+        self.hook_only = (0..self.nodes()).filter(|_| dice.percent(25)).collect();
+        // A route without any monitor would match all of them.
+        let routed = dice.below(self.nodes());
+        self.hook_only.remove(&routed);
+    }
+
+    /// The number of monitors and jobs. See [`crate::graph`].
+    pub(crate) fn nodes(&self) -> usize {
+        self.monitors.len() + self.jobs.len()
+    }
+
+    pub(crate) fn id(&self, node: usize) -> MonitorId {
+        match node.checked_sub(self.monitors.len()) {
+            Some(job) => self.jobs[job],
+            None => self.monitors[node].id,
+        }
+    }
+
+    pub(crate) fn name(&self, node: usize) -> String {
+        match node.checked_sub(self.monitors.len()) {
+            Some(job) => format!("job{job}"),
+            None => format!("m{node}"),
+        }
+    }
+
+    pub(crate) fn node(&self, id: MonitorId) -> usize {
+        (0..self.nodes()).find(|&node| self.id(node) == id).unwrap()
+    }
+
+    pub(crate) fn parent_ids(&self, node: usize) -> Vec<MonitorId> {
+        let parents = self.graph.parents[node].iter();
+        parents.map(|&parent| self.id(parent)).collect()
+    }
+
+    /// Whether a route leads from a node to a receiver, immediately or by escalation.
+    pub(crate) fn is_routed(&self, node: usize, receiver: usize) -> bool {
+        receiver == HOOK || !self.hook_only.contains(&node)
     }
 
     /// Settings for a monitor. Its meaning changes with `path` alone, and the votes that it wants in a row never.
@@ -219,6 +299,15 @@ impl fmt::Display for World {
         )?;
         for monitor in &self.monitors {
             writeln!(f, "  {}", describe(&monitor.spec))?;
+        }
+        for (node, parents) in self.graph.parents.iter().enumerate() {
+            if !parents.is_empty() {
+                let parents: Vec<String> = parents.iter().map(|&it| self.name(it)).collect();
+                writeln!(f, "  {} depends on {}", self.name(node), parents.join(" "))?;
+            }
+        }
+        for &node in &self.hook_only {
+            writeln!(f, "  {} notifies only the hook", self.name(node))?;
         }
         writeln!(f, "  faults during {:?}:", self.trouble)?;
         self.faults

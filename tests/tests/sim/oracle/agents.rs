@@ -44,7 +44,8 @@ impl Record {
         }
     }
 
-    /// Ten runs at once and two a second; a longer request takes a full budget.
+    /// Ten runs at once and two a second; a longer request takes a full budget. The checks of ancestors and dependents
+    /// are exempt.
     pub(crate) fn asked(&mut self, sim: &Sim, agent: usize, ask: &CheckNow) {
         const RUN: Duration = millis(500);
         let Target::Monitor { monitor, .. } = ask.what else {
@@ -55,6 +56,9 @@ impl Record {
             "m{monitor} a{agent} is asked for {}",
             ask.count
         ));
+        if sim.world.graph.has_edge_at(monitor) {
+            return;
+        }
         let full_at = self.agents[agent]
             .budget_full_at
             .entry(sim.world.host(monitor))

@@ -28,6 +28,8 @@ impl Record {
             return sim.require(false, "what is stored of an incident stays", incident.id);
         };
         check_form(sim, incident);
+        self.record_alert(sim, incident, news);
+        self.uptime_changed_at = sim.now();
         for transition in news {
             self.messages.transition(incident.id, transition.kind);
             let key = (
@@ -39,8 +41,13 @@ impl Record {
             let is_untold = incident.scope == Scope::System
                 && (transition.kind == Acknowledged
                     || incident.reason.code == ReasonCode::ChannelFailing);
+            // While the opening is held, only a change of scope has a row, which is held too.
+            let is_held = sim.world.has_holds()
+                && incident.scope != Scope::System
+                && !transition.kind.sets_scope()
+                && self.notified_at(incident.id, HOOK).is_none();
             sim.require(
-                has_row || is_untold,
+                has_row || is_untold || is_held,
                 "a transition and its messages are one commit",
                 incident.id,
             );

@@ -52,9 +52,10 @@ impl Messages {
         }
     }
 
-    pub(super) fn stored(&mut self, sim: &Sim, row: &Row) {
+    /// Returns whether the row has just become ready to be sent.
+    pub(super) fn stored(&mut self, sim: &Sim, row: &Row) -> bool {
         if row.is_waiting() || row.state != RowState::Pending || self.stored.contains_key(&row.id) {
-            return;
+            return false;
         }
         sim.require(
             self.keys.insert(row.key.clone()),
@@ -77,6 +78,7 @@ impl Messages {
                 may_come_again: false,
             },
         );
+        true
     }
 
     pub(super) fn restarted(&mut self, killed_at: Duration) {

@@ -1,27 +1,37 @@
 //! The world's own record of what was checked, carried, stored and received, and the promises that are held against it
 //! at each event.
 //!
-//! Of the engine only what leaves it is read: commits and messages. Its numbers are repeated here on purpose.
+//! Of the engine only what leaves it is read: commits, messages and uptime reports.
+//! Its numbers are repeated here on purpose.
 
 mod agents;
+mod alerts;
+mod ancestors;
+mod deadlines;
 mod incidents;
+mod maintenance;
 mod messages;
 mod votes;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use vigilmon_common::id::{AgentId, IncidentId, SessionId};
+use vigilmon_common::decide::Status;
+use vigilmon_common::id::{AgentId, IncidentId, SessionId, SilenceId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::schedule::Assignment;
 use vigilmon_common::time::Time;
 use vigilmon_coordinator::store::Change;
 
+use crate::graph::Graph;
 use crate::simulation::Sim;
-use crate::world::{World, describe, millis, secs};
+use crate::world::{HOOK, World, describe, millis, secs};
 
 pub(crate) use agents::Load;
+pub(crate) use ancestors::GRACE;
+pub(crate) use deadlines::{verification_bound, watch_deadlines};
+pub(crate) use maintenance::audit_uptime;
 pub(crate) use votes::{Check, Saw, required, window};
 
 /// How long news may wait inside the engine, behind commits.
@@ -35,12 +45,22 @@ pub(crate) struct Record {
     pub(crate) jobs: Vec<JobRecord>,
     pub(crate) messages: messages::Messages,
     pub(crate) clock_set_at: Option<Duration>,
+    pub(crate) clock_was_set_back: bool,
     pub(crate) killed_at: Vec<Duration>,
     started_at: Vec<Duration>,
     /// The clock was set while no coordinator ran, or before the last one had stored all anew: how old stored things are,
     /// nobody can know.
     ages_unknown: bool,
     incidents: BTreeMap<IncidentId, Incident>,
+    /// One for each incident of a monitor or job.
+    alerts: BTreeMap<IncidentId, alerts::Alert>,
+    nodes: Vec<ancestors::Node>,
+    /// The committed dependencies.
+    pub(crate) graph: Graph,
+    graph_changed_at: Duration,
+    windows: BTreeMap<SilenceId, maintenance::Window>,
+    /// When an incident or a window was last committed.
+    uptime_changed_at: Duration,
 }
 
 pub(crate) struct MonitorRecord {
@@ -116,6 +136,8 @@ impl Record {
             agents: vec![AgentRecord::default(); world.agents.len()],
             regions: vec![RegionRecord::default(); world.regions.len()],
             jobs: vec![JobRecord::default(); world.jobs.len()],
+            nodes: vec![ancestors::Node::default(); world.nodes()],
+            graph: world.graph.clone(),
             ..Self::default()
         }
     }
@@ -123,7 +145,9 @@ impl Record {
     /// Whether the webhook has all messages about a monitor's open incident.
     pub(crate) fn has_hook_heard(&self, monitor: usize) -> bool {
         let open = self.monitors[monitor].open.as_ref();
-        open.is_some_and(|open| self.messages.has_hook_heard(open.id))
+        open.is_some_and(|open| {
+            self.notified_at(open.id, HOOK).is_some() && self.messages.has_hook_heard(open.id)
+        })
     }
 
     pub(crate) fn coordinator_starts(&mut self, sim: &Sim) {
@@ -154,6 +178,7 @@ impl Record {
             )),
             _ => None,
         });
+        let mut queued = Vec::new();
         for change in in_order {
             match change {
                 Change::PutMonitor(saved) => {
@@ -166,6 +191,18 @@ impl Record {
                     monitor.spec = saved.spec.clone();
                     monitor.is_active = !saved.paused;
                     monitor.edited_at = sim.now();
+                    self.parents_saved(sim, saved.id, &saved.spec.depends_on);
+                }
+                Change::PutHeartbeat(saved) => {
+                    self.parents_saved(sim, saved.id, &saved.spec.depends_on);
+                }
+                Change::PutDurable(id, durable) => {
+                    let is_unknown = durable.said.is_some_and(|it| it.status == Status::Unknown);
+                    self.nodes[sim.world.node(*id)].is_unknown = is_unknown;
+                }
+                Change::PutSilence(silence) => self.window_saved(sim, silence),
+                Change::RemoveSilence(id) => {
+                    self.windows.remove(id);
                 }
                 Change::RemoveMonitor(id) => {
                     self.monitors[sim.world.monitor(*id)].is_active = false
@@ -175,9 +212,23 @@ impl Record {
                     self.agents[number].revoked_at.get_or_insert(sim.now());
                 }
                 Change::PutIncident(incident) => self.incident_committed(sim, incident, changes),
-                Change::PutRow(row) => self.messages.stored(sim, row),
+                Change::PutRow(row) => queued.extend(self.messages.stored(sim, row).then_some(row)),
                 _ => {}
             }
+        }
+        self.update_ancestors(sim);
+        for row in queued {
+            self.queued(sim, row);
+        }
+        for change in changes {
+            if let Change::PutIncident(incident) = change
+                && !incident.is_open()
+            {
+                self.check_resolution(sim, incident.id);
+            }
+        }
+        if sim.world.has_holds() {
+            self.check_deadlines(sim);
         }
     }
 }

@@ -1,0 +1,163 @@
+//! Invariants about which notifications of a monitor or job may enter the outbox. [`super::deadlines`] covers those
+//! that must, and [`super::messages`] their delivery.
+
+use std::time::Duration;
+
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::{Incident, Subject, Transition, TransitionKind};
+use vigilmon_common::notify::row::{Row, RowSubject};
+
+use super::ancestors::{GRACE, PROPAGATION};
+use super::deadlines::{Deadline, Delay};
+use super::{LAG, Record};
+use crate::coordinator::receiver;
+use crate::simulation::Sim;
+use crate::world::{HOOK, RECEIVERS};
+
+/// The notifications of one incident. The arrays have an entry for each receiver.
+#[derive(Default)]
+pub(super) struct Alert {
+    node: usize,
+    opened_at: Duration,
+    /// When it opened or last changed its scope.
+    pub(super) scoped_at: Duration,
+    /// When the opening entered the outbox.
+    pub(super) notified_at: [Option<Duration>; RECEIVERS.len()],
+    has_resolution: [bool; RECEIVERS.len()],
+    pub(super) deadlines: [Deadline; RECEIVERS.len()],
+    graces: Vec<Grace>,
+}
+
+/// A grace period in which a receiver must not be notified.
+struct Grace {
+    receiver: usize,
+    from: Duration,
+    ancestor: usize,
+    /// The number of the ancestor's outages so far. Another one replaces the grace period.
+    outages: usize,
+}
+
+impl Record {
+    pub(crate) fn notified_at(&self, incident: IncidentId, receiver: usize) -> Option<Duration> {
+        self.alerts.get(&incident)?.notified_at[receiver]
+    }
+
+    pub(super) fn record_alert(&mut self, sim: &Sim, incident: &Incident, news: &[Transition]) {
+        let Subject::Monitor(facts) = &incident.subject else {
+            return;
+        };
+        let (now, node) = (sim.now(), sim.world.node(facts.id));
+        let alert = self.alerts.entry(incident.id).or_default();
+        for transition in news.iter().filter(|it| it.kind.sets_scope()) {
+            alert.scoped_at = now;
+            if transition.kind == TransitionKind::Opened {
+                (alert.node, alert.opened_at) = (node, now);
+                self.nodes[node].incident = Some(incident.id);
+            }
+        }
+    }
+
+    /// Call this when an ancestor recovers, before its state is updated.
+    pub(super) fn begin_grace(&mut self, sim: &Sim, ancestor: usize) {
+        for node in self.graph.dependents(ancestor) {
+            let Some(id) = self.open_incident(node).map(|it| it.id) else {
+                continue;
+            };
+            for receiver in 0..RECEIVERS.len() {
+                if self.must_hold(sim, ancestor, self.alerts[&id].opened_at, receiver) {
+                    self.alerts.get_mut(&id).unwrap().graces.push(Grace {
+                        receiver,
+                        from: sim.now(),
+                        ancestor,
+                        outages: self.nodes[ancestor].outages.len(),
+                    });
+                }
+            }
+        }
+    }
+
+    /// Checks a notification that has just become ready to be sent.
+    pub(super) fn queued(&mut self, sim: &Sim, row: &Row) {
+        let RowSubject::Incident(id) = row.subject else {
+            return;
+        };
+        let Some(alert) = self.alerts.get(&id) else {
+            return;
+        };
+        let to = receiver(row.channel);
+        let about = format!("{} to {}", sim.world.name(alert.node), RECEIVERS[to]);
+        let is_opening = row.event == "incident.opened";
+        sim.require(
+            is_opening == alert.notified_at[to].is_none(),
+            "a receiver gets one opening, before any other notification",
+            &about,
+        );
+        let mut transitions = self.incidents[&id].transitions.iter();
+        let is_relief = transitions.any(|it| {
+            it.seq == row.seq
+                && matches!(
+                    it.kind,
+                    TransitionKind::Acknowledged | TransitionKind::Resolved
+                )
+        });
+        sim.require(
+            is_relief || !self.is_surely_silenced(sim, alert.node, to),
+            "no alert is sent inside a maintenance window",
+            &about,
+        );
+        if is_opening {
+            self.check_opening(sim, alert, to, &about);
+        }
+        let alert = self.alerts.get_mut(&id).unwrap();
+        alert.notified_at[to].get_or_insert(sim.now());
+        alert.has_resolution[to] |= row.event == "incident.resolved";
+    }
+
+    fn check_opening(&self, sim: &Sim, alert: &Alert, to: usize, about: &str) {
+        for ancestor in self.graph.ancestors(alert.node) {
+            sim.require(
+                !self.must_hold(sim, ancestor, alert.opened_at, to),
+                "a receiver of an ancestor's outage is not notified of its dependents",
+                format_args!("{about}, during {}", sim.world.name(ancestor)),
+            );
+            if self.must_hold(sim, ancestor, alert.opened_at, HOOK) {
+                sim.count("receivers that an ancestor does not cover");
+            }
+        }
+        let is_running = |grace: &Grace| {
+            // A crash can lose the start of a grace period.
+            let start = grace.from..grace.from + PROPAGATION;
+            grace.receiver == to
+                && sim.now() + LAG < grace.from + GRACE
+                && self.nodes[grace.ancestor].outages.len() == grace.outages
+                && !self.killed_at.iter().any(|at| start.contains(at))
+        };
+        sim.require(
+            self.ages_unknown || !alert.graces.iter().any(is_running),
+            "a dependent is not notified during its grace period",
+            about,
+        );
+        match alert.deadlines[to].cause {
+            Delay::Ancestor if to == HOOK => sim.count("outages that outlast an ancestor's"),
+            Delay::Window if to == HOOK => sim.count("outages that outlast a window"),
+            _ => {}
+        }
+    }
+
+    /// Call this after the notifications of the commit that resolves an incident.
+    pub(super) fn check_resolution(&self, sim: &Sim, incident: IncidentId) {
+        let Some(alert) = self.alerts.get(&incident) else {
+            return;
+        };
+        sim.require(
+            alert.notified_at.map(|at| at.is_some()) == alert.has_resolution,
+            "every opening is followed by a resolution",
+            sim.world.name(alert.node),
+        );
+        match (alert.notified_at[HOOK], alert.deadlines[HOOK].cause) {
+            (None, Delay::Ancestor) => sim.count("outages suppressed by an ancestor"),
+            (None, Delay::Window) => sim.count("outages suppressed by a window"),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The invariant that no outage goes unreported.
+//!
+//! Each receiver of an open incident has a deadline for its opening. Only a reason that the world can confirm extends
+//! that deadline.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::incident::{Incident, IncidentStatus};
+use vigilmon_common::monitor::MonitorSpec;
+
+use super::Record;
+use super::ancestors::{GRACE, WARM_UP};
+use crate::outbox::SLEEP_MAX;
+use crate::simulation::Sim;
+use crate::world::{ESCALATE_AFTER, PAGER, RECEIVERS, World, secs};
+
+const POLL_INTERVAL: Duration = secs(1);
+/// One poll of this oracle, one periodic evaluation in the engine, and one postponement of two seconds.
+const SLACK: Duration = secs(4);
+/// The longest wait for the confirmation checks of ancestors.
+const CONFIRMATION_MAX: Duration = secs(300);
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Deadline {
+    at: Duration,
+    pub(super) cause: Delay,
+}
+
+/// Why a notification may wait.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Delay {
+    /// The incident itself has changed, so its ancestors are checked.
+    #[default]
+    Confirmation,
+    Ancestor,
+    Window,
+    Disruption,
+}
+
+impl Delay {
+    fn promise(self) -> &'static str {
+        match self {
+            Self::Confirmation => "an outage that no ancestor or window covers is notified in time",
+            Self::Ancestor => "an outage that outlasts its ancestor's is notified in time",
+            Self::Window => "an outage that outlasts its window is notified in time",
+            Self::Disruption => "a restart, an edit or a clock change only delays a notification",
+        }
+    }
+}
+
+/// How long requested checks of a monitor can take, including an earlier request that is still running.
+pub(crate) fn verification_bound(spec: &MonitorSpec) -> Duration {
+    let runs = u32::from(spec.successes.get()) + u32::from(spec.failures.get());
+    ((spec.timeout + secs(1)) * runs + secs(6)) * 2 + secs(1)
+}
+
+/// How long a node waits for the checks of its ancestors, and for its own after a hold. Edits change neither.
+fn check_bounds(world: &World, node: usize) -> (Duration, Duration) {
+    let bound = |node: usize| {
+        let monitor = world.monitors.get(node);
+        monitor.map_or(Duration::ZERO, |it| verification_bound(&it.spec))
+    };
+    match world.graph.ancestors(node).into_iter().map(bound).max() {
+        Some(slowest) => (slowest.min(CONFIRMATION_MAX), bound(node)),
+        None => (Duration::ZERO, Duration::ZERO),
+    }
+}
+
+/// Runs for the whole simulation.
+pub(crate) async fn watch_deadlines(sim: Arc<Sim>) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        sim.record().check_deadlines(&sim);
+    }
+}
+
+impl Record {
+    pub(super) fn check_deadlines(&mut self, sim: &Sim) {
+        for node in 0..self.nodes.len() {
+            for receiver in (0..RECEIVERS.len()).filter(|&it| sim.world.is_routed(node, it)) {
+                let Some(incident) = self.open_incident(node) else {
+                    break;
+                };
+                let id = incident.id;
+                // Escalation counts from stored timestamps, which a clock change invalidates.
+                if self.notified_at(id, receiver).is_some()
+                    || (receiver == PAGER && self.clock_set_at.is_some())
+                {
+                    continue;
+                }
+                let latest = self.deadline(sim, node, incident, receiver);
+                let deadline = &mut self.alerts.get_mut(&id).unwrap().deadlines[receiver];
+                if latest.at > deadline.at {
+                    *deadline = latest;
+                }
+                sim.require(
+                    sim.now() <= deadline.at,
+                    deadline.cause.promise(),
+                    format_args!("{} to {}", sim.world.name(node), RECEIVERS[receiver]),
+                );
+            }
+        }
+    }
+
+    /// The latest deadline that the current state justifies.
+    fn deadline(&self, sim: &Sim, node: usize, incident: &Incident, receiver: usize) -> Deadline {
+        use Delay::{Ancestor, Confirmation, Disruption, Window};
+        let now = sim.now();
+        let (confirmation, recheck) = check_bounds(&sim.world, node);
+        let checks = confirmation.max(recheck);
+        let changed_at = self.alerts[&incident.id].scoped_at;
+        let is_suspended =
+            incident.up_since().is_some() || incident.status == IncidentStatus::Acknowledged;
+        let mut ancestors = self.graph.ancestors(node).into_iter();
+        let is_held = ancestors.any(|it| self.may_hold(sim, it, receiver));
+        let is_silenced = self.is_silenced(node, receiver, sim.wall());
+        let started_at = match sim.coordinator() {
+            Some(_) => self.started_at.last().copied(),
+            None => Some(now),
+        };
+        let edited_at = Some(self.edited_at(node)).filter(|at| !at.is_zero());
+        let reasons = [
+            (Some(changed_at), confirmation, Confirmation),
+            (is_suspended.then_some(now), checks, Confirmation),
+            (is_held.then_some(now), recheck, Ancestor),
+            (is_silenced.then_some(now), Duration::ZERO, Window),
+            (started_at, WARM_UP + GRACE + checks, Disruption),
+            (edited_at, WARM_UP, Disruption),
+            (Some(self.graph_changed_at), confirmation, Disruption),
+            (self.clock_set_at, SLEEP_MAX, Disruption),
+        ];
+        let mut slack = SLACK;
+        if receiver == PAGER {
+            slack += ESCALATE_AFTER;
+        }
+        if self.clock_was_set_back {
+            // A past recovery or edit can seem recent again.
+            slack += GRACE + WARM_UP + recheck;
+        }
+        let deadlines = reasons.into_iter().filter_map(|(from, allowed, cause)| {
+            let at = from? + allowed + slack;
+            Some(Deadline { at, cause })
+        });
+        deadlines.max_by_key(|deadline| deadline.at).unwrap()
+    }
+}
