@@ -21,6 +21,7 @@ mod accounts;
 mod dependencies;
 mod open_incidents;
 mod recent_history;
+mod subscribers;
 mod uptime;
 
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];

@@ -94,6 +94,9 @@ def create_objects(api: Api) -> None:
     objects["projects"] = {"ref": api.call("createProject")["name"]}
     objects["config"] = {"id": objects["monitors"]["ref"]}
     objects["status-pages"]["number"] = api.call("createPost")["number"]
+    page = api.call("updateStatusPage", {"subscriptions": True})
+    objects["status-pages"]["email"] = "reader@example.com"
+    httpx.post(f"{page['url']}/subscribe", data={"email": "reader@example.com"}).raise_for_status()
     invitation = api.call("inviteMember", {"email": f"{objects['monitors']['ref']}@example.com", "role": "viewer"})
     joined = httpx.post(invitation["url"], data={"password": "a long password"}, headers={"Origin": sandbox.ORIGIN})
     assert joined.is_redirect, joined.text
@@ -124,7 +127,8 @@ def call_remaining_operations(api: Api) -> None:
     api.call("createMonitor", {"name": "hosted", **hosted})
     api.call("planConfig", {"configuration": api.call("exportConfig")})
     # These end or remove objects, so their order matters.
-    last = ["resolveIncident", "deletePost", "deleteStatusPage", "deleteSilence", "deleteRoute", "deleteChannel"]
+    last = ["resolveIncident", "deletePost", "deleteSubscriber", "deleteStatusPage"]
+    last += ["deleteSilence", "deleteRoute", "deleteChannel"]
     last += ["deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent", "revokeAgentToken", "revokeToken"]
     last += ["deleteProject"]
     last += ["deleteMember", "deleteUser"]
@@ -150,7 +154,8 @@ def run_schemathesis(api: Api, own_token: str, flags: list[str]) -> None:
 
 
 def main(binary: str, *flags: str) -> None:
-    with sandbox.coordinator(binary, "--demo") as token:
+    smtp = ["--smtp-url", sandbox.CLOSED_SMTP_PORT, "--smtp-from", "vigilmon@example.com"]
+    with sandbox.coordinator(binary, "--demo", *smtp) as token:
         document = strict_document()
         Path("openapi.json").write_text(json.dumps(document))
         api = Api(document, token)

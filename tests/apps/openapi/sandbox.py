@@ -15,6 +15,7 @@ import httpx
 ORIGIN = "http://127.0.0.1:8500"
 GRPC = "127.0.0.1:8501"
 CLOSED_PORT = "http://127.0.0.1:8502/"
+CLOSED_SMTP_PORT = "smtp://127.0.0.1:8502?tls=none"
 TIMEOUT_SECONDS = 120
 
 T = TypeVar("T")

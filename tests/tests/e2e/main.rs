@@ -83,6 +83,7 @@ mod single_sign_on;
 mod status_pages;
 mod stored_data;
 mod storms;
+mod subscribers;
 mod templates;
 mod tokens;
 mod unattended;

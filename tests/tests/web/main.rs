@@ -17,4 +17,5 @@ mod reports;
 mod sign_up;
 mod status_page;
 mod status_pages_form;
+mod subscribe;
 mod unsaved_input;

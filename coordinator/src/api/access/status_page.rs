@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
+use vigilmon_common::account::Email;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
+use vigilmon_common::status_page::subscriber::{LinkPurpose, LinkToken, SubscriberState};
 use vigilmon_common::uptime::Daily;
 use vigilmon_runtime::clock::SharedClock;
 
 use super::page_password::PagePasswordAccess;
-use crate::engine::{Handle, Key};
+use crate::engine::{CommandError, Handle, Key};
 pub(crate) use crate::engine::{PublicPage, Standing};
 use crate::secret::SecretKey;
 
@@ -81,6 +83,57 @@ impl StatusPageAccess {
     /// The daily uptime of each entry, or `None` for one that was deleted.
     pub(crate) fn daily(&self, public: &PublicPage, days: u32) -> Vec<Option<Daily>> {
         self.project_of(public).daily(&public.page.watched(), days)
+    }
+
+    /// Requests a confirmation email. The result does not depend on the address.
+    pub(crate) async fn subscribe(
+        &self,
+        public: &PublicPage,
+        email: Email,
+    ) -> Result<(), CommandError> {
+        self.project_of(public)
+            .subscribe(public.page.id, email)
+            .await
+    }
+
+    /// The state of the subscription that a link was issued for, or `None` if it has ended.
+    pub(crate) fn subscription_state(
+        &self,
+        public: &PublicPage,
+        token: &LinkToken,
+    ) -> Option<SubscriberState> {
+        self.subscription(public, token).map(|(_, state)| state)
+    }
+
+    /// Confirms or ends the subscription that a link was issued for, if it still exists.
+    pub(crate) async fn use_link(
+        &self,
+        public: &PublicPage,
+        purpose: LinkPurpose,
+        token: &LinkToken,
+    ) -> Result<(), CommandError> {
+        let (engine, page) = (self.project_of(public), public.page.id);
+        match (purpose, self.subscription(public, token)) {
+            (LinkPurpose::Confirm, Some((number, SubscriberState::Pending))) => {
+                engine.confirm_subscriber(page, number).await
+            }
+            (LinkPurpose::Unsubscribe, Some((number, _))) => {
+                engine.drop_subscriber(page, number).await
+            }
+            (LinkPurpose::Confirm, Some((_, SubscriberState::Confirmed))) | (_, None) => Ok(()),
+        }
+    }
+
+    fn subscription(
+        &self,
+        public: &PublicPage,
+        token: &LinkToken,
+    ) -> Option<(u64, SubscriberState)> {
+        let engine = self.project_of(public);
+        let directory = engine.directory().read();
+        let subscribers = directory.subscribers(public.page.id);
+        let subscriber = subscribers.find_by_link(token, self.clock().now())?;
+        Some((subscriber.number, subscriber.state))
     }
 
     fn project_of(&self, public: &PublicPage) -> Handle {

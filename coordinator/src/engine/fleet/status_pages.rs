@@ -157,7 +157,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    fn noted(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {
+    pub(super) fn noted(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {
         let object = format!("status_page {}", page.id);
         let now = self.context.clock.now();
         audit::entry(by, action, &object, page.slug.as_str(), "", now)

@@ -10,7 +10,6 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
 use super::{Failure, Fleet, ProjectFleet};
-use crate::engine::audit;
 use crate::engine::command::{Actor, Object, not_found};
 use crate::store::Change;
 
@@ -72,14 +71,7 @@ impl ProjectFleet<'_> {
             subscriber.map(|it| it.number)
         };
         let number = number.ok_or_else(|| not_found(Object::Subscriber, email.as_str()))?;
-        let entry = audit::entry(
-            by,
-            "status_page.remove_subscriber",
-            &format!("status_page {}", page.id),
-            page.slug.as_str(),
-            &format!("an address at {}", email.domain()),
-            self.context.clock.now(),
-        );
+        let entry = self.noted(by, "status_page.remove_subscriber", page);
         let changes = vec![SubscriberChange::Remove(number)];
         self.commit_subscribers(page.id, changes, Some(entry)).await
     }

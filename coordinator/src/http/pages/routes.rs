@@ -101,6 +101,8 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     LargePost "/publish/pages/{reference}/edit" status_pages::form::save;
     Post      "/publish/pages/{reference}/remove" status_pages::one::remove;
     Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::take_back;
+    Get       "/publish/pages/{reference}/subscribers" status_pages::subscribers::page;
+    Post      "/publish/pages/{reference}/subscribers/remove" status_pages::subscribers::remove;
 
     Get       "/agents" agents::page;
     Get       "/new/agent" agents::add::form;

@@ -15,6 +15,7 @@ use crate::api::{PublicPage, Viewer};
 
 pub(super) mod form;
 pub(super) mod one;
+pub(super) mod subscribers;
 
 /// Where they are listed.
 const LIST: &str = "/publish/pages";

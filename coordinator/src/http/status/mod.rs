@@ -8,6 +8,8 @@
 //! | `…/badge/PUBLIC NAME.svg`           | how an entry stands; `?uptime=30d`: its uptime   |
 //! | `…/logo`                            | its picture                                      |
 //! | `…/live`                            | tells an open page that it changed               |
+//! | `…/subscribe`                       | the target of the subscription form              |
+//! | `…/confirm/…`, `…/unsubscribe/…`    | the links in emails to subscribers               |
 //!
 //! A page with a host name of its own is the same at `/` there, and nothing else is.
 
@@ -26,6 +28,7 @@ use axum::routing::any;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::duration;
+use vigilmon_common::status_page::subscriber::LinkPurpose;
 use vigilmon_common::uptime::DAY;
 use vigilmon_runtime::random;
 
@@ -49,6 +52,7 @@ mod maintenance;
 mod page;
 mod password;
 mod simple_page;
+mod subscribe;
 mod texts;
 mod view;
 mod visit;
@@ -157,9 +161,12 @@ impl PublicPages {
 
     /// Handles every request for a page or for a path below it.
     async fn respond(&self, visit: Visit, request: Request) -> Response {
+        // The links in emails and the password form are served without the password.
+        if let Some(link) = LinkPurpose::split_path(&visit.path) {
+            return subscribe::link(&self.0.access, &visit, request.method(), link).await;
+        }
         let is_private = visit.is_private();
         let is_post = request.method() == Method::POST;
-        // These paths are served without the password.
         let mut response = match visit.path.as_str() {
             "" if is_private && is_post => self.0.gate.sign_in(&visit, request).await,
             _ => self.respond_protected(visit, request).await,
@@ -181,6 +188,7 @@ impl PublicPages {
             visit.is_locked = false;
         }
         match visit.path.as_str() {
+            "subscribe" => subscribe::form(&self.0.access, &visit, request).await,
             _ if visit.is_private() => self.document(&visit, &request),
             path => cors::apply(request.method(), path, || self.document(&visit, &request)),
         }
@@ -247,7 +255,9 @@ pub(super) fn router(pages: PublicPages) -> Router {
 async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     let path = request.uri().path().trim_start_matches(BELOW);
     let (slug, path) = path.split_once('/').unwrap_or((path, ""));
-    let Some(public) = pages.0.access.find(slug) else {
+    let access = &pages.0.access;
+    let renamed = || access.find(&subscribe::linked_page(path)?.to_string());
+    let Some(public) = access.find(slug).or_else(renamed) else {
         return cors::apply(request.method(), path, || not_found(None));
     };
     let peer = request.extensions().get::<ConnectInfo<Peer>>();

@@ -68,6 +68,7 @@ struct Page<'a> {
     /// A digest of the logo, so that an open page loads a new one.
     logo_version: Option<String>,
     has_accent: bool,
+    subscriptions: bool,
     notice: Option<Vec<PostShown<'a>>>,
     announcements: Vec<Announcement<'a>>,
     groups: Vec<Group<'a>>,
@@ -169,6 +170,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
             .as_ref()
             .map(|logo| URL_SAFE.encode(&Sha256::digest(&logo.bytes)[..6])),
         has_accent: page.accent.is_some(),
+        subscriptions: page.subscriptions,
         notice: open.map(|notice| notice_shown(notice, texts)),
         announcements: announcements(view, texts),
         groups: groups(view, texts),
@@ -185,7 +187,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
     let mut document = Document::new("text/html; charset=utf-8", text.render().ok()?);
     let policy = format!(
         "default-src 'none'; style-src {}; script-src {}; img-src 'self' data:; connect-src 'self'; \
-         base-uri 'none'; form-action 'none'",
+         base-uri 'none'; form-action 'self'",
         hash(&style),
         hash(&SCRIPT)
     );

@@ -55,7 +55,7 @@ async fn list(name: &str, client: &Client, format: Format) -> Result<u8, Failure
     })
     .await?;
     match format {
-        Format::Table => output::whole_table(
+        Format::Table => output::wrapped_table(
             ["EMAIL…", "STATE", "SINCE (UTC)"],
             subscribers.iter().map(row).collect(),
         ),

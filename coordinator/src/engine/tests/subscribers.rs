@@ -1,0 +1,107 @@
+//! Status page subscribers on the whole engine: restarts, expiry and the removal of their owners.
+
+use std::time::Duration;
+
+use vigilmon_common::account::Email;
+use vigilmon_common::heartbeat::HeartbeatDraft;
+use vigilmon_common::id::{ProjectId, StatusPageId};
+use vigilmon_common::project::{Project, ProjectName};
+use vigilmon_common::status_page::StatusPageDraft;
+use vigilmon_common::status_page::subscriber::PENDING_LIFETIME;
+
+use crate::engine::Handle;
+use crate::engine::testkit::{Scene, by, every, token_of};
+
+fn email(name: &str) -> Email {
+    Email::parse(&format!("{name}@example.com")).unwrap()
+}
+
+async fn start() -> (Scene, StatusPageId) {
+    let scene = Scene::start().await;
+    let page = add_page(&scene.engine).await;
+    (scene, page)
+}
+
+/// Adds a page with the confirmed subscriber 1 and the pending subscriber 2.
+async fn add_page(engine: &Handle) -> StatusPageId {
+    let job = HeartbeatDraft {
+        name: Some("job".to_owned()),
+        ..every(3600)
+    };
+    let created = engine.create_heartbeat(by(), job, token_of("job")).await;
+    created.unwrap();
+    let draft = StatusPageDraft {
+        slug: "acme".to_owned(),
+        title: "Acme".to_owned(),
+        monitors: vec!["job".to_owned()],
+        subscriptions: true,
+        ..StatusPageDraft::default()
+    };
+    let page = engine.save_status_page(by(), draft, None).await;
+    let page = page.unwrap().id;
+    for name in ["first", "second"] {
+        engine.subscribe(page, email(name)).await.unwrap();
+    }
+    engine.confirm_subscriber(page, 1).await.unwrap();
+    page
+}
+
+fn numbers(scene: &Scene, page: StatusPageId) -> Vec<u64> {
+    let directory = scene.engine.directory().read();
+    let subscribers = directory.subscribers(page).sorted();
+    subscribers.map(|it| it.number).collect()
+}
+
+#[tokio::test]
+async fn the_hourly_limit_and_the_numbering_survive_unsubscribing_and_a_restart() {
+    let (scene, page) = start().await;
+    scene.engine.drop_subscriber(page, 2).await.unwrap();
+    let scene = scene.again(Duration::from_mins(59)).await;
+    scene.engine.subscribe(page, email("second")).await.unwrap();
+    assert_eq!(numbers(&scene, page), [1]);
+
+    scene.clock.advance(Duration::from_mins(1));
+    scene.engine.subscribe(page, email("second")).await.unwrap();
+    assert_eq!(numbers(&scene, page), [1, 3]);
+}
+
+#[tokio::test]
+async fn an_expired_pending_address_is_deleted_from_the_store() {
+    let (scene, page) = start().await;
+    let scene = scene.again(PENDING_LIFETIME).await;
+    let is_pruned = || numbers(&scene, page) == [1];
+    scene.until("the address is deleted", is_pruned).await;
+    let stored = scene.stores.state.load().await.unwrap();
+    assert_eq!(stored.subscribers[&page].sorted().count(), 1);
+}
+
+#[tokio::test]
+async fn removing_a_page_deletes_all_subscriber_records() {
+    let (scene, page) = start().await;
+    let removed = scene.engine.remove_status_page(by(), "acme", None).await;
+    removed.unwrap();
+    assert!(scene.engine.subscribe(page, email("late")).await.is_err());
+    assert!(numbers(&scene, page).is_empty());
+    let stored = scene.stores.state.load().await.unwrap();
+    assert!(stored.subscribers.is_empty());
+}
+
+#[tokio::test]
+async fn removing_a_project_deletes_all_subscriber_records() {
+    let scene = Scene::start().await;
+    let project = Project {
+        id: ProjectId::from_bytes([1; 16]),
+        name: ProjectName::parse("team").unwrap(),
+        ..Project::default_project()
+    };
+    scene.engine.create_project(by(), project).await.unwrap();
+    let team = scene.engine.in_project("team").unwrap();
+    add_page(&team).await;
+    assert_eq!(
+        scene.stores.state.load().await.unwrap().subscribers.len(),
+        1
+    );
+    team.remove_project(by(), true).await.unwrap();
+    let stored = scene.stores.state.load().await.unwrap();
+    assert!(stored.subscribers.is_empty());
+}
