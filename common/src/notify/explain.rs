@@ -3,11 +3,12 @@
 //! Made from the same comparison that sends ([`crate::notify::matching`]), so it cannot say
 //! anything else than what happens.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::heartbeat::Heartbeat;
 use crate::id::{ChannelId, RouteId};
-use crate::incident::Scope;
+use crate::incident::{Incident, Scope};
 use crate::monitor::{Monitor, Severity};
 use crate::notify::channel::{Route, event};
 use crate::notify::matching::{About, Case, Mismatch, Picker, asks_for, joined, mismatches, picks};
@@ -27,6 +28,23 @@ pub struct Explanation {
     pub heard: Vec<Heard>,
     /// The routes that do not take them, by name.
     pub passed: Vec<Passed>,
+}
+
+impl Explanation {
+    /// The channels that an ancestor's outage holds. It notifies `channels` and escalates to
+    /// `escalation`, as in [`crate::notify::dependencies::Outage`].
+    #[must_use]
+    pub fn held_by(
+        &self,
+        channels: &BTreeSet<ChannelId>,
+        escalation: &BTreeSet<ChannelId>,
+    ) -> Vec<ChannelId> {
+        let held = self.heard.iter().filter(|heard| {
+            channels.contains(&heard.channel)
+                || (heard.after.is_some() && escalation.contains(&heard.channel))
+        });
+        held.map(|heard| heard.channel).collect()
+    }
 }
 
 /// A channel that hears of incidents.
@@ -134,6 +152,16 @@ pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explan
         warning: None,
     };
     vec![of_case(&case, &spec.notify, routing)]
+}
+
+/// Explains one incident by the current routes. `notify` is its monitor's own list.
+#[must_use]
+pub fn explain_incident(
+    incident: &Incident,
+    notify: &[ChannelId],
+    routing: &Routing,
+) -> Explanation {
+    of_case(&Case::of(incident), notify, routing)
 }
 
 fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {

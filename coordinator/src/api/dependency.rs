@@ -1,17 +1,20 @@
 //! The dependencies of monitors and heartbeats, as responses and pages show them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use vigilmon_common::decide::Status;
 use vigilmon_common::dependency::Graph;
 use vigilmon_common::heartbeat::HeartbeatStatus;
-use vigilmon_common::id::MonitorId;
-use vigilmon_common::incident::{Incident, Scope, Subject};
+use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::incident::{Hold, HoldPhase, Incident, IncidentFilter, Scope, Subject};
+use vigilmon_common::notify::dependencies::Outage;
+use vigilmon_common::notify::explain::explain_incident;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::{Result, Viewer};
+use super::{Result, Viewer, route};
 
 /// Most names in a list of dependents or ancestors.
 const NAMES_MAX: usize = 100;
@@ -66,18 +69,112 @@ pub(crate) fn current_outages(ctx: &Viewer, reference: &str) -> Vec<v1::Ancestor
     let Some((id, _)) = ctx.directory().find_watched(reference) else {
         return Vec::new();
     };
-    let outages = open_outages(ctx, id);
-    outages.iter().map(|(_, outage)| to_wire(outage)).collect()
+    let routing = ctx.routing();
+    let explained = route::explanations(ctx, reference, &routing);
+    let scopes = explained.map(|(_, scopes, _)| scopes).unwrap_or_default();
+    let describe = |(_, incident): &(MonitorId, Arc<Incident>)| {
+        let outage = Outage::of(incident, &routing, ctx.now()).filter(Outage::is_ongoing);
+        let mut held = Vec::new();
+        if let Some(outage) = outage {
+            for scope in &scopes {
+                held.extend(scope.held_by(&outage.channels, &outage.escalation));
+            }
+        }
+        v1::AncestorIncident {
+            holding: !held.is_empty(),
+            held_channels: channel_names(&held, &routing),
+            ..to_wire(incident)
+        }
+    };
+    open_outages(ctx, id).iter().map(describe).collect()
 }
 
-/// The outages of ancestors that concern an incident.
+/// The ancestors that hold or held an incident's notifications. While it is open, also the others that
+/// are down.
 pub(crate) async fn down_ancestors(
     ctx: &Viewer,
     incident: &Incident,
 ) -> Result<Vec<v1::AncestorIncident>> {
-    let id = subject(incident).filter(|_| incident.is_open());
-    let outages = id.map(|id| open_outages(ctx, id)).unwrap_or_default();
-    Ok(outages.iter().map(|(_, outage)| to_wire(outage)).collect())
+    let Some(id) = subject(incident) else {
+        return Ok(Vec::new());
+    };
+    let outages = match incident.is_open() {
+        true => open_outages(ctx, id),
+        false => Vec::new(),
+    };
+    let mut found = Vec::new();
+    let holds = &incident.scheduled.dependencies.holds;
+    for (ancestor, outage) in &outages {
+        let hold = holds.iter().find(|hold| hold.ancestor == *ancestor);
+        found.push((to_wire(outage), hold));
+    }
+    let past = holds
+        .iter()
+        .filter(|hold| outages.iter().all(|(id, _)| *id != hold.ancestor));
+    let past: Vec<&Hold> = past.take(OUTAGES_MAX - outages.len()).collect();
+    for hold in past {
+        found.push((past_outage(ctx, incident, hold).await?, Some(hold)));
+    }
+    for (wire, hold) in &mut found {
+        if let Some(hold) = hold {
+            wire.held_channels = held_channels(ctx, incident, id, hold);
+            wire.holding = incident.is_open() && hold.is_active() && !wire.held_channels.is_empty();
+        }
+    }
+    Ok(found.into_iter().map(|(wire, _)| wire).collect())
+}
+
+/// The ancestor's last incident that started before the hold ended.
+async fn past_outage(
+    ctx: &Viewer,
+    incident: &Incident,
+    hold: &Hold,
+) -> Result<v1::AncestorIncident> {
+    let filter = IncidentFilter {
+        monitor: Some(hold.ancestor),
+        until: match hold.phase {
+            HoldPhase::Released(at) => Some(at),
+            HoldPhase::Down | HoldPhase::Grace(_) | HoldPhase::Recheck(_) => incident.resolved_at,
+        },
+        ..IncidentFilter::default()
+    };
+    let found = ctx.find_incidents(&filter, None, 1).await?;
+    Ok(v1::AncestorIncident {
+        name: hold.name.clone(),
+        ..found
+            .first()
+            .map(|outage| to_wire(outage))
+            .unwrap_or_default()
+    })
+}
+
+/// A hold lists all channels of the ancestor. Only those that the dependent `id` notifies are held.
+fn held_channels(ctx: &Viewer, incident: &Incident, id: MonitorId, hold: &Hold) -> Vec<String> {
+    let notify = {
+        let directory = ctx.directory();
+        let monitor = directory.monitor_by_id(id).map(|it| &it.spec.notify);
+        let notify = monitor.or_else(|| Some(&directory.heartbeat_by_id(id)?.spec.notify));
+        notify.cloned().unwrap_or_default()
+    };
+    let routing = ctx.routing();
+    let explanation = explain_incident(incident, &notify, &routing);
+    let mut held = explanation.held_by(&hold.channels, &hold.escalation);
+    if hold.is_active() {
+        // These were notified before the ancestor failed.
+        held.retain(|id| {
+            !incident
+                .told
+                .iter()
+                .any(|it| it.opened && it.channel == *id)
+        });
+    }
+    channel_names(&held, &routing)
+}
+
+fn channel_names(ids: &[ChannelId], routing: &Routing) -> Vec<String> {
+    let channels = ids.iter().filter_map(|id| routing.channels.get(id));
+    let names: BTreeSet<String> = channels.map(|channel| channel.name.to_string()).collect();
+    names.into_iter().collect()
 }
 
 /// The ancestors that are down and their global incidents, the root causes first.

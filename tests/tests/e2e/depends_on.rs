@@ -177,7 +177,7 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
         assert_eq!(value(&editor.look(&form), "depends_on").trim(), "router");
         let submit =
             |text: &str| editor.send_form(&form, &editor.look(&form), &[("depends_on", text)]);
-        assert!(submit("ruoter").body.contains("Did you mean router?"));
+        assert!(submit("ruoter").body.contains("did you mean `router`?"));
         assert_eq!(submit("").status, 303);
         assert_eq!(stored(), json!([]));
         assert_eq!(submit("router\r\n\r\nrouter").status, 303);
@@ -251,6 +251,10 @@ fn commands_and_pages_name_the_ancestor_that_is_down() {
     for part in [">api</a>", " nested\"", "depends on router"] {
         assert!(rows[router + 1].contains(part), "{part}");
     }
+
+    // A new parent does not reset the votes.
+    let edited = cli.json(&["monitor", "edit", "unrelated", "--depends-on", "router"]);
+    assert_eq!(edited["status"], "down");
 
     // The incident still names the ancestor after both are gone.
     ok(cli, "heartbeat remove job");

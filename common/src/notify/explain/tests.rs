@@ -187,3 +187,29 @@ fn warnings_are_explained_where_a_monitor_may_give_them() {
     watched.spec.kind = monitor(&[]).spec.kind;
     assert_eq!(explain_warnings(&watched, &routing).len(), 1);
 }
+
+#[test]
+fn an_ancestors_escalation_holds_only_escalation_steps() {
+    let channel = |number| ChannelId::from_bytes([number; 16]);
+    let heard = |number, after| Heard {
+        channel: channel(number),
+        after,
+        by: Vec::new(),
+        events: Vec::new(),
+    };
+    let step = Some(Duration::from_secs(60));
+    let explanation = Explanation {
+        scope: Scope::Global,
+        severity: Severity::Critical,
+        warning: None,
+        heard: vec![
+            heard(1, None),
+            heard(2, None),
+            heard(3, step),
+            heard(4, step),
+        ],
+        passed: Vec::new(),
+    };
+    let held = explanation.held_by(&[1, 9].map(channel).into(), &[2, 3].map(channel).into());
+    assert_eq!(held, [1, 3].map(channel));
+}

@@ -28,8 +28,8 @@ pub(super) struct Link {
 }
 
 impl Links {
-    fn new(ctx: &Viewer, ids: &[MonitorId]) -> Self {
-        let down: Vec<bool> = ids.iter().map(|id| is_down(ctx, *id)).collect();
+    fn new(ctx: &Viewer, ids: &[MonitorId], is_down: impl Fn(MonitorId) -> bool) -> Self {
+        let down: Vec<bool> = ids.iter().map(|id| is_down(*id)).collect();
         let directory = ctx.resources();
         let link = |(id, is_down): (&MonitorId, bool)| {
             Some(Link {
@@ -62,8 +62,8 @@ impl Dependencies {
     pub(super) fn of(ctx: &Viewer, id: MonitorId) -> Self {
         let graph = Arc::clone(ctx.resources().dependencies());
         Self {
-            parents: Links::new(ctx, graph.parents(id)),
-            dependents: Links::new(ctx, &graph.dependents(id)),
+            parents: Links::new(ctx, graph.parents(id), |id| is_down(ctx, id)),
+            dependents: Links::new(ctx, &graph.dependents(id), |id| is_down(ctx, id)),
         }
     }
 }
@@ -78,9 +78,11 @@ pub(super) struct RelatedOutages {
 impl RelatedOutages {
     pub(super) async fn of(ctx: &Viewer, incident: &Incident) -> api::Result<Self> {
         let ancestors = down_ancestors(ctx, incident).await?;
+        // All of them fail, so none is marked.
+        let affected = Links::new(ctx, &affected(ctx, incident), |_| false);
         Ok(Self {
             ancestors,
-            affected: Links::new(ctx, &affected(ctx, incident)),
+            affected,
         })
     }
 }

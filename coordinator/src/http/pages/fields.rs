@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use askama::Template;
 use askama::filters::HtmlSafe;
+use vigilmon_common::dependency;
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::problem::{Problem, Problems};
@@ -445,7 +446,11 @@ impl<M: Default + 'static> Form<M> {
             Way::Line => Input::Line(line(), suggestions(values)),
             Way::Area => Input::Area(line()),
             Way::Lines if values == Values::Watched => {
-                Input::Names(line(), offered_names(&given.lines(path), &lists.watched))
+                let mut offered = offered_names(&given.lines(path), &lists.watched);
+                if path == dependency::FIELD {
+                    offered.names.retain(|(name, _)| name != given.one("name"));
+                }
+                Input::Names(line(), offered)
             }
             Way::Lines => Input::Lines(line(), given.all(&given::whole(path)).to_vec()),
             Way::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),

@@ -1,5 +1,5 @@
-//! `vigilmon incident why`: the evidence of each decision. Nothing in it depends on when it is
-//! asked, so a closed incident is explained by the same words for ever.
+//! `vigilmon incident why`: the evidence of each decision, which never changes, and the related
+//! outages of ancestors and dependents.
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;

@@ -253,7 +253,65 @@ fn share(rows: usize, sizes: &[usize]) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use vigilmon_common::decide::Status;
+    use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft};
+
     use super::*;
+
+    fn listed(number: u8) -> CatalogEntry {
+        let http = HttpDraft {
+            url: Some("https://example.com".to_owned()),
+            ..HttpDraft::default()
+        };
+        let draft = MonitorDraft {
+            name: Some(format!("m{number}")),
+            kind: Some(http.into()),
+            regions: Some(vec!["us-east".to_owned()]),
+            ..MonitorDraft::default()
+        };
+        let (id, created_at) = (MonitorId::from_bytes([number; 16]), Time::from_secs(0));
+        let spec = draft.check(&Known::default()).unwrap();
+        CatalogEntry {
+            id,
+            created_at,
+            monitor: Arc::new(Monitor::new(id, spec, created_at)),
+        }
+    }
+
+    #[test]
+    fn surplus_dependents_do_not_hide_an_unrelated_outage() {
+        // 0 to 11 depend on 12, and 13 is unrelated.
+        let catalog: Vec<CatalogEntry> = (0..14).map(listed).collect();
+        let mut entries = Vec::new();
+        for (position, listed) in catalog.iter().enumerate() {
+            let since = listed.created_at;
+            entries.push(Entry {
+                listed,
+                position,
+                nested: None,
+                summary: StatusSummary {
+                    status: Status::Down,
+                    since,
+                    failing: true,
+                },
+                value: Some(Value::State(0, Reverse(Some(since)))),
+            });
+        }
+        let root = catalog[12].id;
+        let causes = Causes {
+            by_dependent: catalog[..12].iter().map(|it| (it.id, root)).collect(),
+            affected: [(root, 12)].into(),
+        };
+        nest(&mut entries, &causes, None);
+        entries.sort_by(|a, b| a.compare(b, Sort::default()));
+        let order: Vec<u8> = entries
+            .iter()
+            .map(|it| it.listed.id.as_bytes()[0])
+            .collect();
+        assert_eq!(order, [12, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 13, 10, 11]);
+    }
 
     #[test]
     fn groups_share_the_rows_of_a_page() {
