@@ -19,6 +19,7 @@ use super::{Arrival, SESSION_QUEUE, ToAgent};
 
 mod accounts;
 mod dependencies;
+mod maintenance;
 mod open_incidents;
 mod recent_history;
 mod subscribers;

@@ -123,7 +123,7 @@ fn uptime_is_the_outage_that_a_site_logged_and_a_restart_leaves_a_gap() {
         "{csv}"
     );
     assert!(
-        row.starts_with("site,20") && row.ends_with(",1\r\n"),
+        row.starts_with("site,20") && row.ends_with(",1,0\r\n"),
         "{csv}"
     );
 }

@@ -1,11 +1,15 @@
 //! Silences and maintenance windows. This module has the banner that other pages include.
 
+use std::time::Duration;
+
+use vigilmon_common::name::Name;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::{self, Schedule};
+use vigilmon_proto::convert;
 
 use super::format::When;
-use crate::api::Viewer;
+use crate::api::{self, Editor, Viewer};
 
 pub(super) mod form;
 pub(super) mod list;
@@ -15,6 +19,17 @@ const LIST: &str = "/alerts/silences";
 pub(super) const DEFAULT_DURATION: &str = "1h";
 /// The most silences that the banner lists.
 const LISTED_MAX: usize = 5;
+
+/// The "Silence for 1 hour" action of a monitor or heartbeat.
+pub(super) async fn silence_for_an_hour(ctx: &Editor, name: &Name) -> api::Result<()> {
+    let monitors = vec![name.to_string()];
+    let request = request!(CreateSilenceRequest {
+        r#match: Some(request!(SilenceMatch { monitors })),
+        duration: Some(convert::duration(Duration::from_hours(1)))
+    });
+    api::silence::create(ctx, request).await?;
+    Ok(())
+}
 
 /// The active silences, for `pages/silences.html`.
 #[derive(Default)]

@@ -148,7 +148,7 @@ async fn a_page_forgets_what_was_removed_and_stays() {
     assert!(shown.body.contains("No systems are listed"));
     assert!(!shown.body.contains("import"));
     let summary = scene.get("x", "/status/acme/summary.json").await;
-    let nothing = r#"{"title":"Acme","status":"unknown","entries":[],"posts":[]}"#;
+    let nothing = r#"{"title":"Acme","status":"unknown","entries":[],"posts":[],"maintenance":[]}"#;
     assert_eq!(summary.body, nothing);
     let badge = scene.get("x", "/status/acme/badge/import.svg").await;
     assert_eq!(badge.status, 404);

@@ -36,7 +36,7 @@ pub(super) static COLLECTIONS: [Collection; 15] = [
     Collection { name: "routes", title: "Routes", other_segments: &[], example: Some("critical"),
         description: "A route selects the channels that are notified of an incident." },
     Collection { name: "silences", title: "Silences", other_segments: &[], example: None,
-        description: "A silence or a maintenance window holds notifications. Incidents still open and close as usual." },
+        description: "A silence or a maintenance window holds notifications. Incidents still open and close as usual. A maintenance window is also excluded from uptime and shown on status pages." },
     Collection { name: "status-pages", title: "Status pages", other_segments: &[], example: Some("public"),
         description: "A status page shows the status of selected monitors to the public." },
     Collection { name: "projects", title: "Projects", other_segments: &[], example: Some("acme"),

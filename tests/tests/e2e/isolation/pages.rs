@@ -29,7 +29,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ),
     (
         "/heartbeats/{reference}/{action}",
-        &["pause", "resume", "rotate", "remove"],
+        &["pause", "resume", "silence", "rotate", "remove"],
     ),
     (
         "/incidents/{id}/{action}",

@@ -1,4 +1,4 @@
-//! What editors do to a heartbeat on its page: pause, resume, another ping URL, removal.
+//! The actions on a heartbeat's page: pause, resume, silence, rotate the ping URL and delete.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use vigilmon_common::duration;
 use vigilmon_common::heartbeat::PingToken;
 
 use super::super::heartbeats::path;
+use super::super::silences::silence_for_an_hour;
 use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
 use crate::api::{self, Editor};
 
@@ -33,6 +34,10 @@ pub(crate) async fn act(
         "pause" => api::heartbeat::pause(&ctx, request!(PauseHeartbeatRequest { r#ref })).await?,
         "resume" => {
             api::heartbeat::resume(&ctx, request!(ResumeHeartbeatRequest { r#ref })).await?
+        }
+        "silence" => {
+            silence_for_an_hour(&ctx, &heartbeat.spec.name).await?;
+            return Ok(see_other(&path(heartbeat.id)));
         }
         "rotate" => {
             let overlap = Some(given.overlap.trim()).filter(|text| !text.is_empty());

@@ -1,17 +1,13 @@
 //! The actions on a monitor's page: pause, resume, silence and delete.
 
-use std::time::Duration;
-
 use axum::Form;
 use axum::extract::Path;
 use serde::Deserialize;
-use vigilmon_proto::convert;
 
 use super::path;
 use crate::api::{self, Editor};
+use crate::http::pages::silences::silence_for_an_hour;
 use crate::http::pages::{PageResult, see_other, unconfirmed, unknown};
-
-const SILENCE_DURATION: Duration = Duration::from_hours(1);
 
 /// What a form of the page sends.
 #[derive(Deserialize)]
@@ -41,14 +37,7 @@ pub(crate) async fn act(
         "resume" => {
             api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
         }
-        "silence" => {
-            let monitors = vec![monitor.spec.name.to_string()];
-            let request = request!(CreateSilenceRequest {
-                r#match: Some(request!(SilenceMatch { monitors })),
-                duration: Some(convert::duration(SILENCE_DURATION))
-            });
-            api::silence::create(&ctx, request).await?;
-        }
+        "silence" => silence_for_an_hour(&ctx, &monitor.spec.name).await?,
         "remove" if !given.is_given() => return Ok(unconfirmed("monitor")),
         "remove" => {
             api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;

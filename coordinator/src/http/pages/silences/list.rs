@@ -112,6 +112,7 @@ struct Row {
     short_id: Option<String>,
     is_maintenance: bool,
     reason: String,
+    announcement: String,
     creator: String,
     /// The notifications that it holds.
     scope: String,
@@ -142,6 +143,7 @@ impl Row {
             short_id: (!silence.is_named()).then(|| silence.name()),
             is_maintenance: silence.maintenance.is_some(),
             reason: silence.reason.clone(),
+            announcement: silence.announcement.clone(),
             creator: silence.created_by.clone(),
             scope: silence.scope(routing),
             lists_matches: !silence.labels.is_empty() || matches.len() < silence.monitors.len(),
