@@ -73,7 +73,8 @@ fn time(value: &Value) -> Time {
 #[test]
 fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
     let scene = Scene::start();
-    let add = "maintenance add secret-name --monitor billing --for 1h --reason secret-reason --announce";
+    let add =
+        "maintenance add secret-name --monitor billing --for 1h --reason secret-reason --announce";
     let add: Vec<_> = add.split(' ').chain(["New <b>database</b>"]).collect();
     let window = scene.up.cli().json(&add);
     let summary = scene.summary();
@@ -98,7 +99,10 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
         assert_eq!(body.contains("<b>database"), path == "/summary.json");
     }
     let uptime = scene.uptime("billing");
-    assert_eq!((&uptime["down_seconds"], &uptime["outages"]), (&json!(0), &json!(0)));
+    assert_eq!(
+        (&uptime["down_seconds"], &uptime["outages"]),
+        (&json!(0), &json!(0))
+    );
     assert!(scene.ok("uptime").contains("MAINTENANCE"));
     let visitor = Visitor::operator(&scene.up);
     visitor.get("/publish/pages").shows("1 under maintenance");
@@ -107,7 +111,10 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
     scene.fail(1);
     scene.wait_for_status("partial");
 
-    let ended = scene.up.cli().json(&["maintenance", "remove", "secret-name"]);
+    let ended = scene
+        .up
+        .cli()
+        .json(&["maintenance", "remove", "secret-name"]);
     let summary = scene.wait_for_status("down");
     assert_eq!(summary["maintenance"], json!([]));
     assert!(time(&summary["entries"][0]["since"]) >= time(&ended["ended_at"]));
@@ -145,7 +152,9 @@ fn a_short_window_is_counted_exactly_and_survives_a_restart() {
     assert_eq!(ids(&scene.get("/feed.atom")), ids(&feed));
     let csv = scene.ok("uptime invoices -o csv");
     assert!(csv.contains(",outages,maintenance_seconds\r\n") && csv.ends_with(",0,2\r\n"));
-    let rest = Rest::admin(&scene.up).get("/uptime?refs=invoices").data(200);
+    let rest = Rest::admin(&scene.up)
+        .get("/uptime?refs=invoices")
+        .data(200);
     assert_eq!(rest[0]["maintenance_seconds"], 2);
     let visitor = Visitor::operator(&scene.up);
     visitor.get("/heartbeats/invoices").shows("2s maintenance");
@@ -172,7 +181,9 @@ fn the_live_stream_reports_the_end_of_a_window() {
 fn applying_a_file_announces_a_window_and_cannot_backdate_it() {
     let scene = Scene::start();
     let daily = "maintenance:\n  - {name: nightly, at: '03:00', every: daily, for: 1s";
-    scene.apply(&format!("{daily}, monitor: search, announce: Reindexing}}\n"));
+    scene.apply(&format!(
+        "{daily}, monitor: search, announce: Reindexing}}\n"
+    ));
     let listed = scene.summary()["maintenance"].as_array().unwrap().clone();
     assert!((7..=8).contains(&listed.len()), "{listed:?}");
     assert_eq!(scene.get("").matches("Reindexing").count(), 1);
@@ -181,16 +192,29 @@ fn applying_a_file_announces_a_window_and_cannot_backdate_it() {
     // An older client does not know the field, so it keeps its value.
     let old = json!({"name": "nightly", "at": "03:00", "every": "daily", "duration_seconds": 2});
     let request = json!({"configuration": {"maintenance": [old]}});
-    Rest::admin(&scene.up).post("/config/apply", &request).data(200);
+    Rest::admin(&scene.up)
+        .post("/config/apply", &request)
+        .data(200);
     assert_eq!(scene.summary()["maintenance"][0]["text"], "Reindexing");
     scene.apply(&format!("{daily}, monitor: search}}\n"));
     assert!(!scene.get("").contains("Reindexing"));
 
     let before = scene.uptime("billing");
-    let (since, until) = (before["since"].as_str().unwrap(), before["until"].as_str().unwrap());
-    scene.apply(&format!("maintenance:\n  - {{name: nightly, at: '{since}', for: 1h}}\n"));
-    let after = scene.up.cli().rows(&["uptime", "billing", "--until", until]);
-    assert_eq!(after[0]["maintenance_seconds"], before["maintenance_seconds"]);
+    let (since, until) = (
+        before["since"].as_str().unwrap(),
+        before["until"].as_str().unwrap(),
+    );
+    scene.apply(&format!(
+        "maintenance:\n  - {{name: nightly, at: '{since}', for: 1h}}\n"
+    ));
+    let after = scene
+        .up
+        .cli()
+        .rows(&["uptime", "billing", "--until", until]);
+    assert_eq!(
+        after[0]["maintenance_seconds"],
+        before["maintenance_seconds"]
+    );
     assert!(time(&scene.summary()["maintenance"][0]["starts_at"]) >= time(&before["until"]));
 }
 
@@ -200,15 +224,25 @@ fn an_announcement_that_cannot_be_shown_is_rejected_with_the_reason() {
     let long = "x".repeat(1001);
     for (command, text, reason) in [
         ("silence add", "Soon", "only maintenance windows"),
-        ("maintenance add w --severity info", "Soon", "limited to channels"),
+        (
+            "maintenance add w --severity info",
+            "Soon",
+            "limited to channels",
+        ),
         ("maintenance add w", &long, "1001 characters"),
         ("maintenance add w", "a\u{1b}b", "U+001B"),
     ] {
-        let line: Vec<_> = command.split(' ').chain(["--for", "1h", "--announce", text]).collect();
+        let line: Vec<_> = command
+            .split(' ')
+            .chain(["--for", "1h", "--announce", text])
+            .collect();
         let done = scene.up.cli().run(&line);
         let error = done.err.split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(done.code, 1, "{done:#?}");
-        assert!(error.contains("--announce") && error.contains(reason), "{error}");
+        assert!(
+            error.contains("--announce") && error.contains(reason),
+            "{error}"
+        );
     }
     assert!(scene.up.cli().rows(&["silence", "list"]).is_empty());
 }
@@ -218,15 +252,32 @@ fn the_dashboard_announces_a_window_and_silences_a_heartbeat() {
     let scene = Scene::start();
     let visitor = Visitor::operator(&scene.up);
     visitor.get("/new/maintenance").shows("name=\"announce\"");
-    assert!(!visitor.get("/new/silence").body.contains("name=\"announce\""));
-    let fields = [("name", "w"), ("scope", "all"), ("for", "1h"), ("announce", " One\r\nTwo ")];
+    assert!(
+        !visitor
+            .get("/new/silence")
+            .body
+            .contains("name=\"announce\"")
+    );
+    let fields = [
+        ("name", "w"),
+        ("scope", "all"),
+        ("for", "1h"),
+        ("announce", " One\r\nTwo "),
+    ];
     visitor.post("/new/maintenance", &fields).expect(303);
     assert_eq!(scene.summary()["maintenance"][0]["text"], "One\nTwo");
 
-    visitor.get("/heartbeats/search").shows("Silence for 1 hour");
+    visitor
+        .get("/heartbeats/search")
+        .shows("Silence for 1 hour");
     visitor.post("/heartbeats/search/silence", &[]).expect(303);
     let silence = scene.up.cli().rows(&["silence", "list"]).remove(1);
     assert_eq!(silence["monitors"], json!(["search"]));
     let window = &silence["next"][0];
-    assert_eq!(time(&window["ends_at"]).since(time(&window["starts_at"])).as_secs(), 3600);
+    assert_eq!(
+        time(&window["ends_at"])
+            .since(time(&window["starts_at"]))
+            .as_secs(),
+        3600
+    );
 }
