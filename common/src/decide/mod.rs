@@ -111,6 +111,8 @@ pub struct MonitorState {
     /// What held before the start, until the first verdict since.
     before_start: Option<Said>,
     born: Time,
+    /// Whether it existed before the start, in which case its agents have yet to reconnect.
+    was_stored: bool,
     wake: Time,
     /// Whether an Up result of a region that votes Up changes nothing.
     steady: bool,
@@ -174,6 +176,7 @@ impl MonitorState {
             // A clock that was set back since cannot make it later than now.
             settled: settled(&durable).min(now),
             before_start: durable.said,
+            was_stored: durable.said.is_some(),
             durable,
             is_replaying: false,
             unsaved: false,

@@ -186,8 +186,8 @@ impl MonitorState {
     }
 
     fn progress(&self, checks: &Checks, started: Time, now: Time) -> Progress {
-        // After a start, all agents count as lost until they reconnect.
-        let is_starting = self.before_start.is_some() && self.is_starting(now);
+        // After a start, the agents are unknown at first, and then lost until they reconnect.
+        let is_starting = self.was_stored && self.is_starting(now);
         let is_expected = |voter: &Voter| {
             voter.assigned && !voter.is_blind() && (voter.lost.is_none() || is_starting)
         };
@@ -213,7 +213,9 @@ impl MonitorState {
                     progress.is_incomplete = true;
                 }
             }
-            progress.suspect += u8::from(suspect * 2 > total);
+            let is_pending = is_starting && total == 0;
+            progress.is_incomplete |= is_pending;
+            progress.suspect += u8::from(is_pending || suspect * 2 > total);
             progress.failing += u8::from(failing * 2 > total);
             progress.has_failure |= failing > 0;
         }

@@ -76,8 +76,13 @@ fn disconnected_agents_are_awaited_only_after_a_start() {
     let started = world.verify();
     assert_eq!(world.state.verified_at(), started);
     world.restart();
-    world.set_status(0, AgentStatus::Lost(world.now));
     world.verify();
+    world.set_status(0, AgentStatus::Lost(world.now));
+    // A replayed result gives the monitor a status, but is too old to verify it.
+    let at = world.now - secs(1);
+    let old = world.result(agent(0, 0), at, Run::Slot(at), &Outcome::Up);
+    world.on(Input::Replay(&old)).unwrap();
+    world.on(Input::Replayed).unwrap();
     world.set_status(0, AgentStatus::Connected);
     assert_eq!(world.asked(), [(0, 0, 1)]);
 }

@@ -30,7 +30,9 @@ impl Outage {
         }
         let recovered_at = match incident.resolution {
             None => incident.up_since(),
-            Some(Resolution::Recovered | Resolution::Refuted) => Some(incident.resolved_at?),
+            Some(Resolution::Recovered | Resolution::Refuted) => {
+ Some(incident.up_spans.since.or(incident.resolved_at)?)
+}
             Some(
                 Resolution::Unobserved
                 | Resolution::Forced

@@ -360,6 +360,17 @@ fn an_outage_lasts_while_the_incident_is_global_or_has_recovered() {
 }
 
 #[test]
+fn a_flapping_ancestor_recovers_when_it_is_up_and_not_when_its_incident_ends() {
+    let routing = routing(&[1], Vec::new());
+    for kinds in [&[Opened][..], &[Opened, Resolved]] {
+        let mut incident = ancestor_incident(&routing, kinds);
+        incident.up_spans.since = Some(START + SECOND);
+        let outage = Outage::of(&incident, &routing, START).unwrap();
+        assert_eq!(outage.recovered_at, Some(START + SECOND));
+    }
+}
+
+#[test]
 fn a_silenced_ancestor_covers_its_channels_only_once_the_silence_has_ended() {
     let mut routing = routing(&[1, 2], vec![then(route(1, &[1]), &[(60, &[2])])]);
     routing.silences.push(made("for=1m", START).unwrap());
