@@ -230,9 +230,15 @@ proptest! {
         let same: Vec<usize> = (0..REGIONS_HERE).collect();
         let mut world = begin(&setting);
         for event in &events {
-            let before = world.state.durable();
+            let mut before = world.state.durable();
             world.effects.clear();
             apply(&mut world, event, &same);
+            // Commits of a changed reason or snapshot are rate-limited, and follow later.
+            if let (Some(before), Some(after)) = (&mut before.incidents.open, world.state.incident())
+                && world.state.reason_changes.is_unsaved
+            {
+                before.latest.clone_from(&after.latest);
+            }
             let said = world.effects.iter().any(|effect| {
                 matches!(effect, Effect::Transition(_) | Effect::Save)
             });
