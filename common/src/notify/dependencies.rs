@@ -182,7 +182,9 @@ impl Dependent<'_> {
         let phase = match outage.recovered_at {
             None => HoldPhase::Down,
             // The failure began during the outage, but took longer to confirm.
-            Some(at) if self.incident.started_at < at && (at..at + self.grace).contains(&self.now) => {
+            Some(at)
+                if self.incident.started_at < at && (at..at + self.grace).contains(&self.now) =>
+            {
                 HoldPhase::Grace(at + self.grace)
             }
             Some(_) => return None,

@@ -31,8 +31,8 @@ impl Outage {
         let recovered_at = match incident.resolution {
             None => incident.up_since(),
             Some(Resolution::Recovered | Resolution::Refuted) => {
- Some(incident.up_spans.since.or(incident.resolved_at)?)
-}
+                Some(incident.up_spans.since.or(incident.resolved_at)?)
+            }
             Some(
                 Resolution::Unobserved
                 | Resolution::Forced
