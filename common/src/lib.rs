@@ -50,6 +50,7 @@ pub mod session;
 pub mod shell;
 pub mod sign_in;
 pub mod silence;
+pub mod simulation;
 pub mod status_page;
 pub mod storage;
 pub mod text;

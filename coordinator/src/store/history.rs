@@ -11,8 +11,9 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::{HOUR, Timing};
 use vigilmon_common::result::{CheckResult, Run};
+use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked};
+use vigilmon_common::uptime::{Mark, Marked, Span};
 
 use super::CommitNo;
 
@@ -38,6 +39,14 @@ impl RegionResult {
     #[must_use]
     pub fn natural_key(&self) -> (MonitorId, AgentId, Run) {
         (self.result.monitor, self.result.agent, self.result.run)
+    }
+
+    pub(super) fn recorded(self, backfilled: bool) -> RecordedResult {
+        RecordedResult {
+            region: self.region,
+            result: self.result,
+            backfilled,
+        }
     }
 
     /// What summaries take of it.
@@ -95,6 +104,17 @@ pub struct ResultQuery {
 }
 
 impl ResultQuery {
+    /// All results of a monitor that started in a period.
+    pub(super) const fn all(monitor: MonitorId, period: Span) -> Self {
+        Self {
+            monitor,
+            region: None,
+            from: period.from,
+            to: period.to,
+            limit: usize::MAX,
+        }
+    }
+
     /// Whether a result is one of those wanted, the limit aside.
     pub(super) fn takes(&self, found: &RegionResult) -> bool {
         found.result.monitor == self.monitor
@@ -110,6 +130,12 @@ impl ResultQuery {
         found.truncate(self.limit);
         found
     }
+}
+
+/// Keeps one copy of each of a monitor's results. A result that arrived both live and backfilled was a vote.
+pub(super) fn deduplicate(found: &mut Vec<RecordedResult>) {
+    found.sort_by_cached_key(|r| (r.result.agent, r.result.run, r.backfilled, r.result.started));
+    found.dedup_by_key(|r| (r.result.agent, r.result.run));
 }
 
 /// Days since the Unix epoch, UTC: results are dropped by the day on which they started.

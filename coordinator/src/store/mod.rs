@@ -29,8 +29,9 @@ use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::response_times::{Points, SteppedSpan};
+use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::Mark;
+use vigilmon_common::uptime::{Mark, Span};
 
 pub mod backup;
 mod change;
@@ -156,6 +157,20 @@ pub trait HistoryStore: Send + Sync {
     /// # Errors
     /// The store failed.
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError>;
+
+    /// A monitor's results that started in a period, in any order, each natural key once. Unless
+    /// overridden, none is marked as backfilled.
+    ///
+    /// # Errors
+    /// The store failed.
+    async fn recorded_results(
+        &self,
+        monitor: MonitorId,
+        period: Span,
+    ) -> Result<Vec<RecordedResult>, StoreError> {
+        let found = self.results(&ResultQuery::all(monitor, period)).await?;
+        Ok(found.into_iter().map(|one| one.recorded(false)).collect())
+    }
 
     /// A project's incidents that left the state, of one monitor or of all, decided before `before`,
     /// newest first. Unless overridden, only `default` has any.

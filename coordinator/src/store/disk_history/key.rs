@@ -71,6 +71,16 @@ pub(super) fn block(monitor: MonitorId, hour: u8, agent: AgentId, first: History
     hour_of.bytes(agent.as_bytes()).number(first.0).done()
 }
 
+/// Like [`block`], for the results that arrived by a backfill.
+pub(super) fn back_filled_block(
+    monitor: MonitorId,
+    hour: u8,
+    agent: AgentId,
+    first: HistoryNo,
+) -> Vec<u8> {
+    Key(block(monitor, hour, agent, first)).bytes(&[1]).done()
+}
+
 /// The hour in a block's key.
 pub(super) fn block_hour(key: &[u8]) -> Option<u8> {
     key.get(17).copied()

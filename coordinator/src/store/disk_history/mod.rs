@@ -36,8 +36,9 @@ use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::response_times::{Points, SteppedSpan};
+use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::Mark;
+use vigilmon_common::uptime::{Mark, Span};
 use vigilmon_runtime::fault;
 
 use super::error::Cause;
@@ -257,6 +258,16 @@ impl HistoryStore for DiskHistory {
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError> {
         let query = query.clone();
         self.run(move |tables| read::results(tables, &query)).await
+    }
+
+    async fn recorded_results(
+        &self,
+        monitor: MonitorId,
+        period: Span,
+    ) -> Result<Vec<RecordedResult>, StoreError> {
+        let query = ResultQuery::all(monitor, period);
+        self.run(move |tables| read::recorded_results(tables, &query))
+            .await
     }
 
     async fn incidents(

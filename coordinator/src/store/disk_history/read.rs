@@ -5,11 +5,12 @@ use std::ops::ControlFlow::{self, Break, Continue};
 
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
 
 use super::key;
 use crate::store::error::Cause;
-use crate::store::history::day_of;
+use crate::store::history::{day_of, deduplicate, hour_of_day};
 use crate::store::record::{self, Invalid, Stored, results};
 use crate::store::tables::{Table, Tables};
 use crate::store::{
@@ -66,11 +67,47 @@ pub(super) fn results(
     Ok(query.select(found))
 }
 
+/// All results of a query, regardless of its limit. Only the blocks of its hours are read.
+pub(super) fn recorded_results(
+    tables: &dyn Tables,
+    query: &ResultQuery,
+) -> Result<Vec<RecordedResult>, Cause> {
+    let (mut found, mut group) = (Vec::new(), Vec::new());
+    let mut scan = |table: Table, range: (&[u8], &[u8])| {
+        tables.scan(table, range, false, |_, value| {
+            if let Some(head) = matching_head(value, query)? {
+                take(value, query, &mut group)?;
+                found.extend(group.drain(..).map(|one| one.recorded(head.back_filled)));
+            }
+            Ok(Continue(()))
+        })
+    };
+    // The log comes first, so that what is sealed meanwhile is found twice rather than never.
+    scan(Table::Log, (&[], key::END))?;
+    let last = query.to.as_millis().saturating_sub(1);
+    for day in tables.days() {
+        let from = query.from.as_millis().max(day * DAY_MILLIS);
+        let to = last.min((day + 1) * DAY_MILLIS - 1);
+        if from <= to {
+            let blocks = |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
+            scan(Table::Day(day), (&blocks(from), &key::behind(&blocks(to))))?;
+        }
+    }
+    deduplicate(&mut found);
+    Ok(found)
+}
+
+/// The head of a group or a block, if it can contain results of the query.
+fn matching_head(value: &[u8], query: &ResultQuery) -> Result<Option<results::Head>, Cause> {
+    let head = results::Head::read(value).map_err(unreadable("result group"))?;
+    let overlaps = head.earliest < query.to && head.latest >= query.from;
+    Ok((overlaps && head.names(query.monitor)).then_some(head))
+}
+
 fn logged(tables: &dyn Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
     let mut found = Vec::new();
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
-        let head = results::Head::read(value).map_err(unreadable("result group"))?;
-        if head.earliest < query.to && head.latest >= query.from && head.names(query.monitor) {
+        if matching_head(value, query)?.is_some() {
             take(value, query, &mut found)?;
         }
         Ok(Continue(()))

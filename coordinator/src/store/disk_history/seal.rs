@@ -3,6 +3,7 @@
 //! A pass takes groups from the oldest on, sorts them in parts that fit the memory, writes a block
 //! for each monitor, hour and agent, and last takes the groups out of the log. Stopped in between
 //! it has only written blocks that the next pass, which begins with the same group, writes again.
+//! Backfilled results get separate blocks, because a policy simulation must not count them as votes.
 
 use std::ops::ControlFlow::{Break, Continue};
 
@@ -39,8 +40,11 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
         };
         let parts = pass.results.div_ceil(PART_MAX).clamp(1, 256);
         for part in 0..parts {
-            let results = read_part(tables, first, last, part, parts)?;
-            write_blocks(tables, results, first, now)?;
+            let (live, back_filled) = read_part(tables, first, last, part, parts)?;
+            write_blocks(tables, live, false, first, now)?;
+            if !back_filled.is_empty() {
+                write_blocks(tables, back_filled, true, first, now)?;
+            }
         }
         let mut puts: Vec<Put> = Vec::with_capacity(pass.groups.len() + 1);
         puts.extend(pass.groups.into_iter().map(|key| (Table::Log, key, None)));
@@ -82,15 +86,15 @@ fn choose(
     Ok(pass)
 }
 
-/// The results of those monitors that belong to a part.
+/// The live and the backfilled results of the monitors that belong to a part.
 fn read_part(
     tables: &dyn Tables,
     first: HistoryNo,
     last: HistoryNo,
     part: usize,
     parts: usize,
-) -> Result<Vec<RegionResult>, Cause> {
-    let mut all = Vec::new();
+) -> Result<(Vec<RegionResult>, Vec<RegionResult>), Cause> {
+    let (mut live, mut back_filled) = (Vec::new(), Vec::new());
     let range = (
         &*key::chunk(first),
         &*key::chunk(HistoryNo(last.0.saturating_add(1))),
@@ -100,15 +104,21 @@ fn read_part(
             // The last byte of an id is random.
             usize::from(monitor.as_bytes()[15]) % parts == part
         });
+        let head = results::Head::read(value).map_err(unreadable("result group"))?;
+        let all = match head.back_filled {
+            true => &mut back_filled,
+            false => &mut live,
+        };
         all.extend(own.map_err(unreadable("result group"))?);
         Ok(Continue(()))
     })?;
-    Ok(all)
+    Ok((live, back_filled))
 }
 
 fn write_blocks(
     tables: &dyn Tables,
     mut all: Vec<RegionResult>,
+    back_filled: bool,
     first: HistoryNo,
     now: Time,
 ) -> Result<(), Cause> {
@@ -120,8 +130,18 @@ fn write_blocks(
     for same in all.chunk_by(|a, b| block(a) == block(b)) {
         let (hour, monitor, agent) = block(&same[0]);
         let day = Table::Day(day_of(hour));
-        let key = key::block(monitor, hour_of_day(hour), agent, first);
-        puts.push((day, key, Some(results::encode(same.iter()))));
+        let hour = hour_of_day(hour);
+        let (key, value) = match back_filled {
+            true => (
+                key::back_filled_block(monitor, hour, agent, first),
+                results::encode_back_filled(same.iter()),
+            ),
+            false => (
+                key::block(monitor, hour, agent, first),
+                results::encode(same.iter()),
+            ),
+        };
+        puts.push((day, key, Some(value)));
     }
     for same in all.chunk_by(|a, b| hour(a) == hour(b)) {
         let of_monitors = same.chunk_by(|a, b| a.result.monitor == b.result.monitor);

@@ -11,11 +11,12 @@ use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
 use vigilmon_common::result::Run;
+use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, outages};
+use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, Span, outages};
 
 use super::pings::Pings;
-use crate::store::history::{day_of, is_due, kept_under, month_of};
+use crate::store::history::{day_of, deduplicate, is_due, kept_under, month_of};
 use crate::store::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, EventRecord, Health,
     HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, SEAL_AGE,
@@ -37,6 +38,8 @@ struct Inner {
     last: u64,
     chunks: BTreeMap<HistoryNo, Chunk>,
     results: BTreeMap<ResultKey, RegionResult>,
+    /// The sealed results that arrived only by a backfill.
+    back_filled: BTreeSet<ResultKey>,
     incidents: BTreeMap<(Time, IncidentId), Incident>,
     audit: BTreeMap<(Time, PendingId), AuditEntry>,
     deliveries: BTreeMap<(ChannelId, DeliveryPlace), DeliveryRecord>,
@@ -114,6 +117,23 @@ impl HistoryStore for MemoryHistory {
         let unsealed = inner.chunks.values().flat_map(|c| &c.results);
         let found = sealed.chain(unsealed).filter(|r| query.takes(r));
         Ok(query.select(found.cloned().collect()))
+    }
+
+    async fn recorded_results(
+        &self,
+        monitor: MonitorId,
+        period: Span,
+    ) -> Result<Vec<RecordedResult>, StoreError> {
+        self.health.check()?;
+        let (inner, query) = (self.inner(), ResultQuery::all(monitor, period));
+        let sealed = inner.results.iter();
+        let sealed = sealed.map(|(key, one)| (one, inner.back_filled.contains(key)));
+        let chunks = inner.chunks.values();
+        let unsealed = chunks.flat_map(|c| c.results.iter().map(|one| (one, c.back_filled)));
+        let found = sealed.chain(unsealed).filter(|(one, _)| query.takes(one));
+        let mut found = found.map(|(one, late)| one.clone().recorded(late)).collect();
+        deduplicate(&mut found);
+        Ok(found)
     }
 
     async fn incidents(
@@ -289,13 +309,19 @@ impl HistoryStore for MemoryHistory {
             if *chunk.key() > applied || is_young {
                 break;
             }
-            for result in chunk.remove().results {
+            let chunk = chunk.remove();
+            for result in chunk.results {
                 taken += 1;
                 let r = &result.result;
                 let key = (r.monitor, r.started, r.agent, r.run);
                 let hour = (r.started.floor(HOUR), r.monitor);
                 if Some(day_of(hour.0)) >= inner.first_day {
                     inner.unsummarised.insert(hour);
+                }
+                if !chunk.back_filled {
+                    inner.back_filled.remove(&key);
+                } else if !inner.results.contains_key(&key) {
+                    inner.back_filled.insert(key);
                 }
                 inner.results.entry(key).or_insert(result);
             }
@@ -357,9 +383,9 @@ impl HistoryStore for MemoryHistory {
         let kept = unsealed.chain(unsummarised).map(day_of);
         let first_day = kept.chain([day_of(time)]).min();
         inner.first_day = inner.first_day.max(first_day);
-        inner
-            .results
-            .retain(|(_, started, _, _), _| Some(day_of(*started)) >= first_day);
+        let is_kept = |(_, started, _, _): &ResultKey| Some(day_of(*started)) >= first_day;
+        inner.results.retain(|key, _| is_kept(key));
+        inner.back_filled.retain(is_kept);
         while let Some(oldest) = inner.events.first_entry() {
             if oldest.get().at >= time {
                 break;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Span;
 
 use super::super::bed::Bed;
 use super::super::samples::{self, DAY_START};
@@ -20,6 +21,7 @@ const DAY: Duration = Duration::from_hours(24);
 on_every_engine! {
     groups_are_numbered_and_replayed_in_order
     a_group_that_was_back_filled_stays_marked
+    backfilled_results_are_distinguished_before_and_after_sealing
     many_appends_at_once_get_numbers_of_their_own
     a_result_stored_twice_is_read_once
     results_are_newest_first_by_region_time_and_limit
@@ -49,6 +51,29 @@ fn query(monitor: u64) -> ResultQuery {
 
 async fn read(bed: &Bed, query: &ResultQuery) -> Vec<RegionResult> {
     bed.stores.history.results(query).await.unwrap()
+}
+
+async fn backfilled_results_are_distinguished_before_and_after_sealing(bed: &mut Bed) {
+    let history = &bed.stores.history;
+    let up = |seconds| samples::up(1, 1, at(seconds));
+    let other_monitor = samples::up(2, 1, at(4000));
+    let live = [up(10), up(4000), up(90_000), up(95_000), other_monitor];
+    history.append(&live).await.unwrap();
+    history.append_back_filled(&[up(4000), up(4001)]).await.unwrap();
+    let period = Span {
+        from: at(11),
+        to: at(95_000),
+    };
+    for is_sealed in [false, true] {
+        let found = history.recorded_results(samples::monitor_id(1), period).await;
+        let found = found.unwrap().into_iter();
+        let mut found: Vec<_> = found.map(|r| (r.result.started, r.backfilled)).collect();
+        found.sort_unstable();
+        let expected = [(at(4000), false), (at(4001), true), (at(90_000), false)];
+        assert_eq!(found, expected, "sealed: {is_sealed}");
+        assert_eq!(read(bed, &query(1)).await.len(), 5);
+        history.seal(history.last(), at(200_000)).await.unwrap();
+    }
 }
 
 async fn groups_are_numbered_and_replayed_in_order(bed: &mut Bed) {

@@ -1,0 +1,69 @@
+//! Counts the notifications that the transitions of a simulated incident cause.
+//!
+//! The real planner selects the channels from today's routes. Everything that depends on what people
+//! did or on other monitors is left out: silences, dependencies, escalation steps and reminders.
+
+use crate::id::ChannelId;
+use crate::incident::{Incident, Scope};
+use crate::monitor::MonitorSpec;
+use crate::notify::matching::{About, Case, picks};
+use crate::notify::plan::plan;
+use crate::notify::routing::Routing;
+use crate::notify::row::Purpose;
+use crate::time::Time;
+
+/// The channels that a monitor's incidents can reach.
+#[derive(Debug)]
+pub(super) struct Recipients {
+    notify: Vec<ChannelId>,
+    /// `None` if no channel is notified of the monitor's incidents.
+    routing: Option<Routing>,
+}
+
+impl Recipients {
+    pub(super) fn new(spec: &MonitorSpec, routing: &Routing) -> Self {
+        let routing = Routing {
+            channels: routing.channels.clone(),
+            routes: routing.routes.clone(),
+            ..Routing::default()
+        };
+        let has_channel = |scope, severity| {
+            let case = Case {
+                severity,
+                scope,
+                about: About::Monitor {
+                    name: spec.name.as_str(),
+                    labels: &spec.labels,
+                },
+                warning: None,
+            };
+            !picks(&case, &spec.notify, &routing).is_empty()
+        };
+        let is_routed = has_channel(Scope::Global, spec.severity)
+            || has_channel(Scope::Regional, spec.severity.lower());
+        Self {
+            notify: spec.notify.clone(),
+            routing: is_routed.then_some(routing),
+        }
+    }
+
+    pub(super) const fn is_routed(&self) -> bool {
+        self.routing.is_some()
+    }
+
+    /// The number of notifications about the incident's last transition. Updates `incident.told`.
+    pub(super) fn count(&self, incident: &mut Incident, now: Time) -> u32 {
+        let Some(routing) = &self.routing else {
+            // Two zeros would compare nothing, so assume one channel with the default routing.
+            return u32::from(was_global(incident));
+        };
+        let rows = plan(incident, &self.notify, routing, now, &mut || 0);
+        let immediate = rows.iter().filter(|row| row.purpose == Purpose::Notice);
+        u32::try_from(immediate.count()).unwrap_or(u32::MAX)
+    }
+}
+
+pub(super) fn was_global(incident: &Incident) -> bool {
+    let mut transitions = incident.transitions.iter();
+    transitions.any(|transition| transition.scope == Scope::Global)
+}

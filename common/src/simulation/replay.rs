@@ -1,0 +1,153 @@
+//! Drives one [`MonitorState`] on a simulated clock, and collects its incidents.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::notifications::{Recipients, was_global};
+use super::report::{PolicyOutcome, SimulatedIncident};
+use super::timeline::Settings;
+use crate::decide::{Constants, Durable, Effect, Input, MonitorState};
+use crate::id::Epoch;
+use crate::incident::{Incident, IncidentFilter, NotifiedChannel};
+use crate::monitor::{Monitor, MonitorSpec};
+use crate::quorum::{Policy, Quorum};
+use crate::time::Time;
+
+/// The replay under one policy.
+#[derive(Debug)]
+pub(super) struct Replay {
+    /// The monitor as it was at the simulated time, except for the policy.
+    monitor: Monitor,
+    state: MonitorState,
+    now: Time,
+    /// The start of the reported period. What ends before it only prepares the state.
+    since: Time,
+    effects: Vec<Effect>,
+    /// The channels that were notified of the open incident.
+    notified: Vec<NotifiedChannel>,
+    /// The notifications about the open incident in the reported period.
+    notifications: u32,
+    outcome: PolicyOutcome,
+}
+
+impl Replay {
+    pub(super) fn new(
+        monitor: &Monitor,
+        spec: MonitorSpec,
+        constants: &Arc<Constants>,
+        start: Time,
+        since: Time,
+    ) -> Self {
+        let outcome = PolicyOutcome::new(&spec);
+        let monitor = Monitor {
+            spec,
+            paused: false,
+            ..monitor.clone()
+        };
+        let (durable, constants) = (Durable::default(), Arc::clone(constants));
+        Self {
+            state: MonitorState::with_constants(&monitor, durable, Epoch::default(), constants, start),
+            monitor,
+            now: start,
+            since,
+            effects: Vec::new(),
+            notified: Vec::new(),
+            notifications: 0,
+            outcome,
+        }
+    }
+
+    pub(super) const fn now(&self) -> Time {
+        self.now
+    }
+
+    /// Moves the clock forward, and fires each timer at its exact time.
+    pub(super) fn advance(&mut self, until: Time, to: &Recipients) {
+        while let Some(due) = self.state.next_wake().filter(|&due| due <= until) {
+            self.now = self.now.max(due);
+            self.apply(Input::Tick, to);
+        }
+        self.now = self.now.max(until);
+    }
+
+    pub(super) fn apply(&mut self, input: Input<'_>, to: &Recipients) {
+        // Only manual actions can be refused, and none is replayed.
+        let _ = self.state.on(input, self.now, &mut self.effects);
+        if self.effects.is_empty() {
+            return;
+        }
+        for effect in std::mem::take(&mut self.effects) {
+            if let Effect::Transition(mut incident) = effect {
+                self.transition(&mut incident, to);
+            }
+        }
+    }
+
+    pub(super) fn edit(&mut self, settings: &Settings, to: &Recipients) {
+        let (spec, quorum) = (&mut self.monitor.spec, self.outcome.quorum);
+        spec.interval = settings.interval;
+        spec.regions.clone_from(&settings.regions);
+        // The monitor may have had fewer regions than today's quorum requires.
+        spec.quorum = Quorum::new(quorum, spec.regions.len()).map_or(Policy::All, |_| quorum);
+        self.monitor.paused = settings.paused;
+        self.save(to);
+    }
+
+    pub(super) fn resume(&mut self, to: &Recipients) {
+        if std::mem::take(&mut self.monitor.paused) {
+            self.save(to);
+        }
+    }
+
+    /// Has the effect of an edit of the check, whose earlier settings are not stored. Any change of the
+    /// check hash discards the votes, so the timeout is changed and restored.
+    pub(super) fn discard_votes(&mut self, to: &Recipients) {
+        let timeout = self.monitor.spec.timeout;
+        for timeout in [timeout + Duration::from_millis(1), timeout] {
+            self.monitor.spec.timeout = timeout;
+            self.save(to);
+        }
+    }
+
+    pub(super) fn finish(mut self) -> PolicyOutcome {
+        if let Some(open) = self.state.incident().cloned() {
+            self.record(&open);
+        }
+        self.outcome
+    }
+
+    fn save(&mut self, to: &Recipients) {
+        let monitor = self.monitor.clone();
+        self.apply(Input::Saved(&monitor), to);
+    }
+
+    fn transition(&mut self, incident: &mut Incident, to: &Recipients) {
+        incident.told = std::mem::take(&mut self.notified);
+        let count = to.count(incident, self.now);
+        if self.now >= self.since {
+            self.notifications = self.notifications.saturating_add(count);
+        }
+        match incident.is_open() {
+            true => self.notified = std::mem::take(&mut incident.told),
+            false => self.record(incident),
+        }
+    }
+
+    fn record(&mut self, incident: &Incident) {
+        let notifications = std::mem::take(&mut self.notifications);
+        let in_period = IncidentFilter {
+            since: Some(self.since),
+            ..IncidentFilter::default()
+        };
+        if in_period.matches(incident) {
+            self.outcome.add(SimulatedIncident {
+                scope: incident.scope,
+                was_global: was_global(incident),
+                started_at: incident.started_at,
+                decided_at: incident.decided_at,
+                ended_at: incident.ended_at,
+                notifications,
+            });
+        }
+    }
+}
