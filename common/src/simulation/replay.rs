@@ -46,7 +46,13 @@ impl Replay {
         };
         let (durable, constants) = (Durable::default(), Arc::clone(constants));
         Self {
-            state: MonitorState::with_constants(&monitor, durable, Epoch::default(), constants, start),
+            state: MonitorState::with_constants(
+                &monitor,
+                durable,
+                Epoch::default(),
+                constants,
+                start,
+            ),
             monitor,
             now: start,
             since,

@@ -151,7 +151,9 @@ fn seen(outcome: &PolicyOutcome) -> Vec<Seen> {
 
 #[test]
 fn more_failures_are_decided_by_scheduled_checks_and_skip_short_outages() {
-    let history = History::new(2000, |_, t| (100..120).contains(&t) || (900..1000).contains(&t));
+    let history = History::new(2000, |_, t| {
+        (100..120).contains(&t) || (900..1000).contains(&t)
+    });
     let report = history.simulate(|spec| spec.failures = NonZeroU8::new(3).unwrap());
     let short = (Scope::Global, 100, 101, Some(120));
     let long = |decided| (Scope::Global, 900, decided, Some(1000));
@@ -174,7 +176,10 @@ fn a_smaller_quorum_or_delay_finds_the_incidents_that_it_would_have_opened() {
     let any = history.simulate(|spec| spec.quorum = Policy::Any).proposed;
     assert_eq!(seen(&any), [(Scope::Global, 100, 110, Some(200))]);
     let sooner = history.simulate(|spec| spec.regional_after = Duration::from_secs(30));
-    assert_eq!(seen(&sooner.proposed), [(Scope::Regional, 100, 130, Some(200))]);
+    assert_eq!(
+        seen(&sooner.proposed),
+        [(Scope::Regional, 100, 130, Some(200))]
+    );
     assert_eq!(sooner.proposed.notifications, 0);
 }
 
@@ -189,9 +194,14 @@ fn a_region_with_two_agents_is_down_only_if_both_fail() {
 
 #[test]
 fn an_incident_that_is_open_at_the_start_keeps_its_start_but_not_its_notification() {
-    let history = History::new(2000, |_, t| (100..200).contains(&t) || (900..1500).contains(&t));
+    let history = History::new(2000, |_, t| {
+        (100..200).contains(&t) || (900..1500).contains(&t)
+    });
     let report = history.simulate_since(at(1000), |_| {});
-    assert_eq!(seen(&report.current), [(Scope::Global, 900, 901, Some(1500))]);
+    assert_eq!(
+        seen(&report.current),
+        [(Scope::Global, 900, 901, Some(1500))]
+    );
     assert_eq!((report.period.from, report.is_shortened), (at(1000), false));
     assert_eq!(
         report.comparison(),
@@ -219,13 +229,20 @@ fn results_are_applied_when_their_checks_end_even_in_the_next_batch() {
     for one in history.between(start, start + 100) {
         one.result.took = Duration::from_millis(9500);
     }
-    assert_eq!(history.current(), [(Scope::Global, start, start + 10, None)]);
+    assert_eq!(
+        history.current(),
+        [(Scope::Global, start, start + 10, None)]
+    );
 }
 
 #[test]
 fn backfilled_results_open_no_incident_but_date_an_ongoing_one() {
-    let mut history = History::new(2000, |_, t| (200..300).contains(&t) || (900..1200).contains(&t));
-    history.between(100, 1000).for_each(|one| one.backfilled = true);
+    let mut history = History::new(2000, |_, t| {
+        (200..300).contains(&t) || (900..1200).contains(&t)
+    });
+    history
+        .between(100, 1000)
+        .for_each(|one| one.backfilled = true);
     assert_eq!(history.current(), [(Scope::Global, 900, 1001, Some(1200))]);
 }
 
@@ -240,9 +257,13 @@ fn inconclusive_results_are_no_failures() {
 
 #[test]
 fn results_from_before_an_edit_of_the_check_count_until_the_edit() {
-    let mut history = History::new(900, |_, t| (100..200).contains(&t) || (480..520).contains(&t));
+    let mut history = History::new(900, |_, t| {
+        (100..200).contains(&t) || (480..520).contains(&t)
+    });
     history.monitor.spec.failures = NonZeroU8::new(3).unwrap();
-    history.between(0, 500).for_each(|one| one.result.meaning = Meaning(1));
+    history
+        .between(0, 500)
+        .for_each(|one| one.result.meaning = Meaning(1));
     // The edit splits the four failures of the second outage.
     assert_eq!(history.current(), [(Scope::Global, 100, 121, Some(200))]);
 }
@@ -250,7 +271,9 @@ fn results_from_before_an_edit_of_the_check_count_until_the_edit() {
 #[test]
 fn a_pause_ends_the_open_incident() {
     let mut history = History::new(900, |_, t| (100..600).contains(&t));
-    history.results.retain(|one| !(at(205)..at(500)).contains(&one.result.started));
+    history
+        .results
+        .retain(|one| !(at(205)..at(500)).contains(&one.result.started));
     history.monitor.updated_at = at(500);
     for agent in 0..3 {
         history.assign(agent, 0, Some(205));
@@ -263,8 +286,11 @@ fn a_pause_ends_the_open_incident() {
 
 #[test]
 fn the_quorum_applies_to_the_regions_that_the_monitor_had_at_the_time() {
-    let mut history = History::new(900, |agent, t| agent == 0 && (100..200).contains(&(t % 500)));
-    let is_assigned = |one: &RecordedResult| one.region == region(0) || one.result.started >= at(400);
+    let mut history = History::new(900, |agent, t| {
+        agent == 0 && (100..200).contains(&(t % 500))
+    });
+    let is_assigned =
+        |one: &RecordedResult| one.region == region(0) || one.result.started >= at(400);
     history.results.retain(is_assigned);
     history.monitor.updated_at = at(400);
     for (agent, from) in [(0, 0), (1, 400), (2, 400)] {
@@ -301,7 +327,10 @@ fn only_the_latest_incidents_are_listed_but_all_are_counted() {
     let mut history = History::new(DAY / 2, |_, t| t % 40 >= 20);
     history.constants.flap_hold = Duration::ZERO;
     let outcome = history.simulate(|_| {}).current;
-    assert_eq!((outcome.incident_count, outcome.notifications), (1080, 2159));
+    assert_eq!(
+        (outcome.incident_count, outcome.notifications),
+        (1080, 2159)
+    );
     assert_eq!(outcome.incidents.len(), INCIDENTS_MAX);
     assert_eq!(outcome.incidents.back().unwrap().ended_at, None);
 }

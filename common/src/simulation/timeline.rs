@@ -119,7 +119,9 @@ fn memberships(monitor: &Monitor, assignments: &[Assignment]) -> BTreeMap<Region
     let mut memberships: BTreeMap<Region, (Time, Time)> = BTreeMap::new();
     for one in assignments {
         let (from, until) = (one.from, one.until.unwrap_or(one.from));
-        let known = memberships.entry(one.region.clone()).or_insert((from, until));
+        let known = memberships
+            .entry(one.region.clone())
+            .or_insert((from, until));
         *known = (known.0.min(from), known.1.max(until));
     }
     for region in &monitor.spec.regions {

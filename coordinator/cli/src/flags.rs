@@ -32,12 +32,14 @@ mod entries;
 mod errors;
 mod help;
 mod joined_labels;
+mod policy;
 mod removed;
 
 pub(crate) use edit::Edited;
 pub(crate) use empty::non_empty;
 pub(crate) use errors::FlagErrors;
 pub(crate) use joined_labels::joined_label_warnings;
+pub(crate) use policy::PolicyFlags;
 
 /// Longest body file.
 const BODY_MAX: usize = 1024 * 1024;
@@ -113,11 +115,7 @@ impl<M: FromFlags> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
         let is_edit = command.get_name() == "edit";
         command.args(flags::<M>().flat_map(|(key, flag)| {
-            let mut main = arg(key, flag).help(help::text(key, flag, is_edit));
-            if is_edit && matches!(key.value, ValueType::Duration(_) | ValueType::Durations(_)) {
-                main = main.value_parser(duration_or_empty);
-            }
-            let mut args = vec![main];
+            let mut args = vec![setting_arg(key, flag, is_edit)];
             if is_edit && entries::list_path(key).is_some() {
                 args.extend(entries::args(key, flag));
             }
@@ -194,6 +192,15 @@ fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag
     once.into_iter()
 }
 
+/// The flag that sets a key, with its help.
+fn setting_arg<M: FromFlags>(key: &Key<M>, flag: &'static Flag, is_edit: bool) -> Arg {
+    let arg = arg(key, flag).help(help::text(key, flag, is_edit));
+    if is_edit && matches!(key.value, ValueType::Duration(_) | ValueType::Durations(_)) {
+        return arg.value_parser(duration_or_empty);
+    }
+    arg
+}
+
 fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
     let arg = Arg::new(flag.id())
         .long(flag.id())
@@ -264,7 +271,7 @@ pub(crate) fn of_kind<M: FromFlags>(name: &str) -> Option<M> {
 impl<M: FromFlags> Flags<M> {
     /// Whether this flag was given.
     pub(crate) fn has(&self, id: &str) -> bool {
-        self.matches.contains_id(id)
+        self.matches.try_contains_id(id).unwrap_or(false)
     }
 
     /// What was given to this flag, which takes a text.

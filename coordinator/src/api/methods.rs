@@ -70,6 +70,7 @@ methods! {
     "ResultService/ListResults" Viewer result::list;
     "ResultService/GetResponseTimes" Viewer result::response_times;
     "ResultService/GetUptime" Viewer uptime::get;
+    "ResultService/SimulatePolicy" Viewer policy::simulate, policy::validate;
 
     "HeartbeatService/ListHeartbeats" Viewer heartbeat::list;
     "HeartbeatService/GetHeartbeat" Viewer heartbeat::get;

@@ -45,6 +45,7 @@ pub(crate) mod monitor;
 mod names;
 mod page;
 pub(crate) mod ping;
+pub(crate) mod policy;
 pub(crate) mod project;
 mod result;
 pub(crate) mod route;

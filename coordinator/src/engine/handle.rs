@@ -27,6 +27,7 @@ mod projects;
 mod provision;
 mod quota;
 mod recent_history;
+mod simulation;
 mod status_pages;
 mod subscribers;
 mod uptime;
@@ -37,6 +38,7 @@ pub(crate) use door::HandedOver;
 pub(crate) use observe::ProjectSummary;
 pub use past::IncidentPlace;
 pub(crate) use recent_history::MonitorHistory;
+pub(crate) use simulation::SimulationPermit;
 pub use uptime::{UptimeLately, Watched};
 
 use super::command::{Actor, CommandError, Object, OperatorAction, not_found, owner_of, send};

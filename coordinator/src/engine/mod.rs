@@ -54,7 +54,7 @@ pub use events::{WatchError, Watcher};
 pub(crate) use fleet::RegionSettings;
 pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_DEFAULT, OVERLAP_MAX};
 pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, UptimeLately, Watched};
-pub(crate) use handle::{HandedOver, MonitorHistory, ProjectSummary};
+pub(crate) use handle::{HandedOver, MonitorHistory, ProjectSummary, SimulationPermit};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
 pub use start::{Options, start, start_with};

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use arc_swap::ArcSwap;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::name::Region;
@@ -25,6 +25,9 @@ use super::maintenance::SharedMaintenance;
 use super::statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses};
 use super::trust::Throttle;
 use crate::store::State;
+
+/// Policy simulations that run concurrently in all projects. Each one keeps a processor busy.
+const SIMULATIONS_MAX: usize = 2;
 
 /// One project's resources and their current state.
 pub(crate) struct ProjectState {
@@ -74,6 +77,7 @@ struct Registry {
     all: RwLock<Tables>,
     index: Index,
     routing_version: AtomicU64,
+    simulations: Arc<Semaphore>,
     public_url: String,
     epoch: Epoch,
 }
@@ -98,6 +102,7 @@ impl Projects {
             all: RwLock::default(),
             index,
             routing_version: AtomicU64::new(0),
+            simulations: Arc::new(Semaphore::new(SIMULATIONS_MAX)),
             public_url: public_url.to_owned(),
             epoch: state.epoch,
         }));
@@ -118,6 +123,11 @@ impl Projects {
 
     pub(crate) fn default_project(&self) -> &Arc<ProjectState> {
         &self.0.default
+    }
+
+    /// The permits for policy simulations, which all projects share.
+    pub(super) fn simulations(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.0.simulations)
     }
 
     pub(crate) fn find(&self, id: ProjectId) -> Option<Arc<ProjectState>> {

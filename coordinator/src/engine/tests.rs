@@ -23,6 +23,7 @@ mod maintenance;
 mod open_incidents;
 mod recent_history;
 mod subscribers;
+mod simulation;
 mod uptime;
 
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];

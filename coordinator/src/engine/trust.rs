@@ -86,6 +86,8 @@ impl<'a> TargetPolicy<'a> {
 pub(crate) struct Throttle {
     on_demand: Mutex<RateLimiter<()>>,
     streams: Arc<Semaphore>,
+    /// Held by the project's running policy simulation, even if the project is trusted.
+    pub(super) simulation: Arc<Semaphore>,
 }
 
 impl Default for Throttle {
@@ -93,11 +95,12 @@ impl Default for Throttle {
         Self {
             on_demand: Mutex::new(RateLimiter::new(ON_DEMAND_MAX)),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+            simulation: Arc::new(Semaphore::new(1)),
         }
     }
 }
 
-/// An untrusted project has reached one of its request limits.
+/// A project has reached one of its request limits.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Throttled {
     #[error(
@@ -110,6 +113,8 @@ pub(crate) enum Throttled {
          command, an event stream or a dashboard tab"
     )]
     Streams,
+    #[error("too many policy simulations are running; try again in a moment")]
+    Simulations,
 }
 
 /// Counts as an open stream of the project until it is dropped.

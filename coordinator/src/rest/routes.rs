@@ -112,6 +112,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Get,    "/monitors/{ref}/state", "MonitorService/GetState", "getMonitorState"),
     route(Get,    "/monitors/{ref}/results", "ResultService/ListResults", "listResults").ref_field("monitor"),
     route(Get,    "/monitors/{ref}/response-times", "ResultService/GetResponseTimes", "getResponseTimes").ref_field("monitor"),
+    route(Get,    "/monitors/{ref}/policy-simulation", "ResultService/SimulatePolicy", "simulatePolicy").ref_field("monitor"),
     route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_field("monitor").without(&["skip"]),
     route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_field("monitor"),
     route(Post,   "/checks", "MonitorService/Check", "runCheck").without(&["ref"]).output(Collected),

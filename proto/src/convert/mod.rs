@@ -26,6 +26,7 @@ pub mod result;
 pub mod route;
 pub mod session;
 pub mod silence;
+pub mod simulation;
 pub mod spec;
 pub mod status_page;
 mod trace;

@@ -18,6 +18,7 @@ mod projects;
 mod rest;
 mod results;
 mod sign_in;
+mod simulate;
 mod site;
 mod status_page;
 mod storms;
@@ -33,7 +34,7 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let figures: [(&str, fn()); _] = [
+    let figures: &[(&str, fn())] = &[
         ("first", first::print),
         ("alerts", alerts::print),
         ("storms", storms::print),
@@ -41,6 +42,7 @@ fn main() {
         ("checks", checks::print),
         ("results", results::print),
         ("decisions", decisions::print),
+        ("simulate", simulate::print),
         ("apply", apply::print),
         ("heartbeats", heartbeats::print),
         ("uptime", uptime::print),
@@ -51,7 +53,7 @@ fn main() {
         ("sign-in", sign_in::print),
         ("system", system::print),
     ];
-    for (name, print) in figures {
+    for &(name, print) in figures {
         if chosen.is_empty() || chosen.iter().any(|word| word == name) {
             print();
         }

@@ -90,7 +90,7 @@ fn group(from: Time) -> Vec<RegionResult> {
 }
 
 /// A check of an HTTPS target: 60 to 180 ms, and one in sixty-four four times that.
-fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
+pub(crate) fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
     let mixed = (monitor + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
         ^ (slot.as_millis().unsigned_abs() + u64::from(agent)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let chance = (mixed ^ mixed >> 31).wrapping_mul(0x94d0_49bb_1331_11eb) >> 40;

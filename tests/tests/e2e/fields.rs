@@ -306,6 +306,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     run(&["monitor", "results", "site"]);
     run(&["incident", "list"]);
     run(&["uptime"]);
+    run(&["policy", "simulate", "site"]);
     run(&["incident", "ack", incident, "--note", "on it"]);
     run(&["incident", "comment", incident, "still"]);
     run(&["incident", "show", incident]);

@@ -56,6 +56,7 @@ mod overview;
 mod overview_size;
 mod pages;
 mod ping;
+mod policy_simulation;
 mod private_pages;
 mod project_pages;
 mod project_regions;

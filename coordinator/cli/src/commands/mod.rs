@@ -22,6 +22,7 @@ mod incident;
 mod manual;
 mod member;
 mod monitor;
+mod policy;
 mod project;
 mod region;
 mod route;
@@ -52,6 +53,9 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Incident(incident::IncidentCommand),
     Uptime(uptime::UptimeArgs),
+    /// Simulate alerting policies on stored results
+    #[command(subcommand)]
+    Policy(policy::PolicyCommand),
     /// Manage notification channels
     #[command(subcommand)]
     Channel(channel::ChannelCommand),
@@ -172,6 +176,7 @@ pub(crate) fn run(
             Command::Heartbeat(command) => heartbeat::run(command, &client, format).await,
             Command::Incident(command) => incident::run(command, &client, format).await,
             Command::Uptime(args) => uptime::run(args, &client, output).await,
+            Command::Policy(command) => policy::run(command, &client, format).await,
             Command::Channel(command) => channel::run(command, &client, format).await,
             Command::Route(command) => route::run(command, &client, format).await,
             Command::StatusPage(command) => status_page::run(command, &client, format).await,

@@ -12,13 +12,14 @@ use vigilmon_common::decide::View;
 use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
 use vigilmon_common::incident::{Incident, IncidentFilter};
-use vigilmon_common::monitor::Monitor;
+use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::project::quota::Usage;
 use vigilmon_common::response_times::{Points, SteppedSpan};
+use vigilmon_common::simulation::Report;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
 
@@ -26,8 +27,8 @@ use super::{Resources, Viewer};
 use crate::api::{Object, Result, not_found};
 use crate::engine::{
     CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorHistory,
-    MonitorReadings, MonitorStatuses, PublicPage, Standing, StreamPermit, Throttled, UptimeLately,
-    Waiting, WatchError, Watched, Watcher,
+    MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, Standing, StreamPermit,
+    Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
 };
 use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -96,6 +97,10 @@ impl Viewer {
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
         pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
+        pub(in crate::api) async fn admit_simulation() -> Result<SimulationPermit, Throttled>;
+        pub(in crate::api) async fn simulate_policy(
+            permit: SimulationPermit, monitor: &Monitor, proposed: MonitorSpec, period: Span
+        ) -> Result<Report, CommandError>;
         pub(in crate::api) async fn watch(cursor: Option<PendingId>) -> Result<Watcher, WatchError>;
     }
 

@@ -148,6 +148,7 @@ const VIEWER_RPCS: &str = "
     MonitorService/ListMonitors MonitorService/GetMonitor MonitorService/GetState
     ProjectService/ListProjects ProjectService/GetProject
     ResultService/ListResults ResultService/GetUptime ResultService/GetResponseTimes
+    ResultService/SimulatePolicy
     RouteService/ListRoutes RouteService/GetRoute RouteService/Explain SilenceService/ListSilences
     StatusPageService/ListStatusPages StatusPageService/GetStatusPage";
 

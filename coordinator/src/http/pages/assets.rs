@@ -44,6 +44,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/history.css",
         "css/comparison.css",
         "css/monitor.css",
+        "css/policy_preview.css",
         "css/reports.css",
         "css/silences.css",
     ]),

@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use vigilmon_common::problem::Problems;
 
 use super::fields::{Fields, Form, Given, Lists, Over};
+use super::monitor::preview::Preview;
 use super::{Frame, PageResult, Pages, Wanted, see_other};
 use crate::api::{self, ApiError, Editor, Viewer};
 
@@ -60,6 +61,8 @@ pub(super) struct FormPage {
     pub(super) can_try: bool,
     /// Where the answers of the regions come, of one that is tried.
     pub(super) rows: Option<&'static str>,
+    /// The policy simulation of an edited monitor, if it was requested.
+    pub(super) preview: Option<Preview>,
 }
 
 impl FormPage {
@@ -72,6 +75,11 @@ impl FormPage {
             (false, true) => return answer,
         };
         (status, answer).into_response()
+    }
+
+    /// Only monitors can be tested, and only stored ones have results to replay.
+    fn can_preview(&self) -> bool {
+        self.can_try && self.action.ends_with("/edit")
     }
 
     /// The page above, to which one goes back.
@@ -187,6 +195,7 @@ impl<M: Default + 'static> Asking<'_, M> {
             over: Vec::new(),
             can_try: self.can_try,
             rows: None,
+            preview: None,
         }
     }
 

@@ -34,6 +34,7 @@ use crate::http::entity_tag;
 pub(super) mod actions;
 pub(super) mod form;
 mod layout;
+pub(super) mod preview;
 mod warnings;
 
 /// Results of a region whose times are drawn.

@@ -89,7 +89,8 @@ pub(super) fn recorded_results(
         let from = query.from.as_millis().max(day * DAY_MILLIS);
         let to = last.min((day + 1) * DAY_MILLIS - 1);
         if from <= to {
-            let blocks = |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
+            let blocks =
+                |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
             scan(Table::Day(day), (&blocks(from), &key::behind(&blocks(to))))?;
         }
     }

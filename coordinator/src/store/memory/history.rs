@@ -131,7 +131,9 @@ impl HistoryStore for MemoryHistory {
         let chunks = inner.chunks.values();
         let unsealed = chunks.flat_map(|c| c.results.iter().map(|one| (one, c.back_filled)));
         let found = sealed.chain(unsealed).filter(|(one, _)| query.takes(one));
-        let mut found = found.map(|(one, late)| one.clone().recorded(late)).collect();
+        let mut found = found
+            .map(|(one, late)| one.clone().recorded(late))
+            .collect();
         deduplicate(&mut found);
         Ok(found)
     }

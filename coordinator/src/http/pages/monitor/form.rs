@@ -22,7 +22,8 @@ use vigilmon_proto::v1;
 
 use super::layout::{self, KEYWORD};
 use super::path;
-use crate::api::{self, Editor, Viewer};
+use super::preview::Preview;
+use crate::api::{self, ApiError, Editor, Viewer};
 use crate::http::pages::check::{self, ROWS};
 use crate::http::pages::fields::{Form, Given, Sent, title};
 use crate::http::pages::form_page::{About, Asking, FILL, FormPage, Link, Stored, version};
@@ -33,6 +34,8 @@ pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
 /// The texts that a body must contain, and what its JSON must say.
 const CONTAINS: &str = "http.contains";
 const JSON: &str = "http.json";
+/// The value of the button that simulates the policy.
+const PREVIEW: &str = "preview";
 
 /// What is watched, as people choose it: a kind of check, or an HTTP check for the sake of a keyword.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -274,6 +277,9 @@ async fn take(
     // Unlike an update through the API, this rejects moved secrets for admins too.
     let validated = api::monitor::validate_from(asking.ctx, name, &spec, source);
     let response = match api::combine_problems(problems, validated) {
+        Ok(()) if is_edit && button.as_deref() == Some(PREVIEW) => {
+            Box::pin(preview(&asking, &given, &spec)).await
+        }
         Ok(()) if tries => try_it(&asking, &given, spec.clone(), source),
         Ok(()) => submit(&asking, &given, spec.clone(), source).await,
         Err(error) => Err(error),
@@ -325,6 +331,25 @@ fn try_it(
         Ok(page) => check::streamed(&page, rows, asking.ctx, true),
         Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     })
+}
+
+/// The form below a simulation of the policy that was entered.
+async fn preview(
+    asking: &Asking<'_, v1::MonitorSpec>,
+    given: &Given,
+    spec: &v1::MonitorSpec,
+) -> api::Result<Response> {
+    let monitor = asking.edited_id().unwrap_or_default();
+    let preview = match Preview::simulate(asking.ctx, monitor, spec).await {
+        // An error page would discard the input.
+        Err(ApiError::Exhausted(message)) => {
+            let hint = String::new();
+            return Err(ApiError::Rejected { message, hint });
+        }
+        preview => Some(preview?),
+    };
+    let page = asking.page(given, &Problems::none());
+    Ok(FormPage { preview, ..page }.answer(&asking.wanted))
 }
 
 /// Whether something is demanded of the body.

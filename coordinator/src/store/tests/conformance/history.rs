@@ -59,13 +59,18 @@ async fn backfilled_results_are_distinguished_before_and_after_sealing(bed: &mut
     let other_monitor = samples::up(2, 1, at(4000));
     let live = [up(10), up(4000), up(90_000), up(95_000), other_monitor];
     history.append(&live).await.unwrap();
-    history.append_back_filled(&[up(4000), up(4001)]).await.unwrap();
+    history
+        .append_back_filled(&[up(4000), up(4001)])
+        .await
+        .unwrap();
     let period = Span {
         from: at(11),
         to: at(95_000),
     };
     for is_sealed in [false, true] {
-        let found = history.recorded_results(samples::monitor_id(1), period).await;
+        let found = history
+            .recorded_results(samples::monitor_id(1), period)
+            .await;
         let found = found.unwrap().into_iter();
         let mut found: Vec<_> = found.map(|r| (r.result.started, r.backfilled)).collect();
         found.sort_unstable();
