@@ -22,8 +22,8 @@ mod dependencies;
 mod maintenance;
 mod open_incidents;
 mod recent_history;
-mod subscribers;
 mod simulation;
+mod subscribers;
 mod uptime;
 
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];
