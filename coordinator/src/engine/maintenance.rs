@@ -3,6 +3,7 @@
 //! The fleet owner adds records (`fleet/maintenance.rs`), and the janitor removes expired ones. Lock the
 //! directory before the maintenance log, and that before the uptime log.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
@@ -20,21 +21,30 @@ use super::projects::ProjectState;
 use crate::store::{Change, StoreError};
 
 #[derive(Default)]
-pub(crate) struct SharedMaintenance(RwLock<MaintenanceLog>);
+pub(crate) struct SharedMaintenance {
+    log: RwLock<MaintenanceLog>,
+    version: AtomicU64,
+}
 
 impl SharedMaintenance {
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, MaintenanceLog> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.log.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Applies committed changes.
     pub(crate) fn apply(&self, changes: impl IntoIterator<Item = LogChange>) {
         let mut log = self.write();
         changes.into_iter().for_each(|change| log.apply(change));
+        self.version.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Incremented by every change. Read it before the log.
+    pub(crate) fn version(&self) -> u64 {
+        self.version.load(Ordering::SeqCst)
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, MaintenanceLog> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.log.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

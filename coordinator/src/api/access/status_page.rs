@@ -65,6 +65,11 @@ impl StatusPageAccess {
         self.project_of(public).standing(&public.page.watched())
     }
 
+    /// A counter that is incremented whenever a maintenance window of the project changes.
+    pub(crate) fn maintenance_version(&self, public: &PublicPage) -> u64 {
+        self.project_of(public).maintenance_version()
+    }
+
     /// The maintenance windows that are in progress or start in the next 7 days.
     pub(crate) fn windows(&self, public: &PublicPage) -> Vec<PublicWindow> {
         self.project_of(public).public_windows(&public.page)

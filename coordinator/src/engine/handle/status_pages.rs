@@ -20,6 +20,12 @@ impl Handle {
         self.project.standing(of, self.context.clock.now())
     }
 
+    /// A counter that is incremented whenever a maintenance window of the project changes.
+    #[must_use]
+    pub fn maintenance_version(&self) -> u64 {
+        self.project.maintenance.version()
+    }
+
     /// The maintenance windows that a page lists: those in progress, and those of the next 7 days.
     #[must_use]
     pub fn public_windows(&self, page: &StatusPage) -> Vec<PublicWindow> {

@@ -43,6 +43,8 @@ pub(super) struct Rendered {
     at: Duration,
     /// The next start or end of a maintenance window.
     pub(super) expires_at: Option<Time>,
+    /// Reveals a window that was created and ended since then, which only the feed and uptime show.
+    maintenance_version: u64,
     /// The engine's counter when it was last found to be as it is.
     seen: AtomicU64,
     /// Below the path of the dashboard, and at a host of its own.
@@ -68,6 +70,7 @@ impl PublicPages {
         let change = *inner.access.changes(one).borrow();
         let now = inner.access.clock().monotonic();
         let wall_time = inner.access.clock().now();
+        let maintenance_version = inner.access.maintenance_version(one);
         let id = one.page.id;
         let mut all = inner
             .cache
@@ -76,7 +79,9 @@ impl PublicPages {
             .unwrap_or_else(PoisonError::into_inner);
         let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, one));
         let last = last.filter(|last| last.expires_at.is_none_or(|at| wall_time < at));
-        let is_fresh = |last: &&Arc<Rendered>| now.saturating_sub(last.at) < FRESH;
+        let is_fresh = |last: &&Arc<Rendered>| {
+            now.saturating_sub(last.at) < FRESH && last.maintenance_version == maintenance_version
+        };
         if let Some(last) = last.filter(is_fresh)
             && last.seen.load(Ordering::Relaxed) == change
         {
@@ -90,6 +95,10 @@ impl PublicPages {
             last.seen.store(change, Ordering::Relaxed);
             return Arc::clone(last);
         }
+        let boundaries = windows.iter().flat_map(|it| [it.starts_at, it.ends_at]);
+        let expires_at = boundaries.filter(|at| *at > wall_time).min();
+        let view = View::of(one, &standing, windows, &inner.access);
+        let last = last.filter(|last| last.view.completed_windows == view.completed_windows);
         let mark = match last {
             Some(last) => last.mark.clone(),
             None => {
@@ -97,11 +106,10 @@ impl PublicPages {
                 format!("{:x}-{number}", inner.cache.boot)
             }
         };
-        let boundaries = windows.iter().flat_map(|it| [it.starts_at, it.ends_at]);
-        let expires_at = boundaries.filter(|at| *at > wall_time).min();
         let rendered = Arc::new(Rendered {
-            view: View::of(one, &standing, windows, &inner.access),
+            view,
             expires_at,
+            maintenance_version,
             one: Arc::clone(one),
             standing,
             mark,
