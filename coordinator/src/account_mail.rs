@@ -4,11 +4,11 @@
 //! this coordinator leads. The text is fixed, so that a tenant cannot send its own through it.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use lettre::Address;
-use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
-use lettre::message::{Body, Mailbox, Message};
+use lettre::message::Mailbox;
+use lettre::message::header::ContentType;
 use tokio::sync::Semaphore;
 use vigilmon_common::account::{AccountError, Email, MemberRole, link_url};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
@@ -17,7 +17,7 @@ use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Policy;
 
 use crate::engine::Handle;
-use crate::smtp::{Sessions, Smtp, address};
+use crate::smtp::{Sessions, Smtp, message};
 
 /// The maximum number of emails that are waiting or being sent. Further ones are dropped.
 const QUEUE_MAX: usize = 1000;
@@ -58,8 +58,7 @@ impl AccountMailer {
     /// # Errors
     /// TLS cannot be set up for the SMTP server's name.
     pub fn new(engine: Handle, smtp: Smtp, public_url: Arc<str>) -> anyhow::Result<Self> {
-        let mut from = smtp.from.clone();
-        from.email = address::wire_form(&from.email);
+        let from = smtp.sender();
         Ok(Self(Arc::new(Inner {
             engine,
             public_url,
@@ -192,36 +191,11 @@ impl Inner {
             link_url(&self.public_url, secret),
             template.lifetime,
         );
-        let millis = u64::try_from(self.engine.clock().now().as_millis()).unwrap_or(0);
-        let id = format!(
-            "<{}@{}>",
-            random::alphanumeric::<22>(),
-            self.from.email.domain()
-        );
-        let auto_submitted = HeaderName::new_from_ascii_str("Auto-Submitted");
-        let message = Message::builder()
-            .from(self.from.clone())
+        let (now, key) = (self.engine.clock().now(), random::alphanumeric::<22>());
+        let email = message::builder(&self.from, template.subject, now, &key)
             .to(Mailbox::new(None, to.clone()))
-            .subject(template.subject)
-            .date(SystemTime::UNIX_EPOCH + Duration::from_millis(millis))
-            .message_id(Some(id))
-            .raw_header(HeaderValue::new(
-                auto_submitted,
-                "auto-generated".to_owned(),
-            ))
             .header(ContentType::TEXT_PLAIN)
-            .body(unwrapped(text));
-        Ok(message.map_err(|e| e.to_string())?.formatted())
+            .body(message::unwrapped(text));
+        Ok(email.map_err(|e| e.to_string())?.formatted())
     }
-}
-
-/// A body that keeps the link on one line. lettre would use quoted-printable from 76 characters on,
-/// but SMTP allows 998.
-fn unwrapped(text: String) -> Body {
-    const LINE_MAX: usize = 998;
-    if !text.is_ascii() || text.lines().any(|line| line.len() > LINE_MAX) {
-        return Body::new(text);
-    }
-    let bytes = text.replace('\n', "\r\n").into_bytes();
-    Body::dangerous_pre_encoded(bytes, ContentTransferEncoding::SevenBit)
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use vigilmon_common::notify::delivery::Failure;
 
 pub(crate) mod address;
+pub(crate) mod message;
 mod relay;
 mod session;
 #[cfg(test)]

@@ -4,18 +4,15 @@
 //! the same mail to whoever looks; the messages of one incident refer to a common root and are
 //! shown as one thread. The relay is the operator's own: the address policy does not bind it.
 
-use std::time::{Duration, SystemTime};
-
 use askama::Template;
 use lettre::Address;
-use lettre::message::header::{HeaderName, HeaderValue};
 use lettre::message::{Mailbox, Message as Mail, MultiPart};
 use vigilmon_common::identity::digest_key;
 use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, Refusal};
 use vigilmon_common::notify::message::{Fact, Message};
 use vigilmon_common::notify::row::{Recipients, Row, RowSubject};
 
-use crate::smtp::{Answers, Session, Sessions, Smtp, address, one_line};
+use crate::smtp::{self, Answers, Session, Sessions, Smtp, address};
 
 /// Sends mails.
 pub(super) struct Mailer {
@@ -59,8 +56,7 @@ impl Mailer {
     /// # Errors
     /// TLS cannot be set up for the relay's name.
     pub(super) fn new(smtp: Smtp) -> anyhow::Result<Self> {
-        let mut from = smtp.from.clone();
-        from.email = address::wire_form(&from.email);
+        let from = smtp.sender();
         let sessions = Sessions::new(smtp)?;
         Ok(Self { sessions, from })
     }
@@ -126,13 +122,8 @@ impl Mailer {
             _ => digest_key(rows.iter().map(|row| row.key.as_str()).collect()),
         };
         let domain = self.from.email.domain();
-        let mut mail = Mail::builder()
-            .from(self.from.clone())
-            .subject(one_line(&message.title))
-            .date(sent_at(row))
-            .message_id(Some(format!("<{key}@{domain}>")))
-            .raw_header(raw("Auto-Submitted", "auto-generated"))
-            .raw_header(raw("X-Auto-Response-Suppress", "All"));
+        // The date is the same in every attempt.
+        let mut mail = smtp::message::builder(&self.from, &message.title, row.created_at, &key);
         // Mail programs show what is about one thing together.
         mail = match &row.subject {
             _ if rows.len() > 1 => mail,
@@ -233,16 +224,6 @@ fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, St
         }
     }
     Ok(receivers)
-}
-
-/// When the row was made: the same on every attempt.
-fn sent_at(row: &Row) -> SystemTime {
-    let millis = u64::try_from(row.created_at.as_millis()).unwrap_or(0);
-    SystemTime::UNIX_EPOCH + Duration::from_millis(millis)
-}
-
-fn raw(name: &'static str, value: &'static str) -> HeaderValue {
-    HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned())
 }
 
 #[cfg(test)]

@@ -6,9 +6,7 @@
 //! full, are read from the store instead; none is lost.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -312,13 +310,9 @@ impl Worker {
         for rows in alone.chain(effects.digests) {
             let ids = rows.iter().map(|row| row.id).collect();
             let shared = Arc::clone(&self.shared);
-            let lease = self.lease.clone();
-            let mut attempt = Box::pin(async move { attempt(&shared, &rows).await });
-            // Asked before each step of an attempt: the process may have stood still since the last.
-            let task = self.attempts.spawn(poll_fn(move |context| match &lease {
-                Some(lease) if !lease.holds() => Poll::Pending,
-                _ => attempt.as_mut().poll(context),
-            }));
+            let attempt = async move { attempt(&shared, &rows).await };
+            let fenced = Lease::fence(self.lease.clone(), attempt);
+            let task = self.attempts.spawn(fenced);
             self.rows.insert(task.id(), ids);
         }
         for row in effects.steps {

@@ -14,6 +14,8 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::server_names;
 use vigilmon_runtime::tls;
 
+use super::address::wire_form;
+
 /// The ports by convention: of mail that is encrypted from the start, of mail that asks for it, of
 /// plain relays.
 const PORT_WRAPPED: u16 = 465;
@@ -112,6 +114,11 @@ impl Smtp {
             authorities,
             ..self
         }
+    }
+
+    /// The sender of all emails, in its wire form.
+    pub(crate) fn sender(&self) -> Mailbox {
+        Mailbox::new(self.from.name.clone(), wire_form(&self.from.email))
     }
 
     /// Host and port.

@@ -1,6 +1,8 @@
 //! One term of a leader: whether it still lasts, for all tasks and threads that act on it.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
@@ -43,6 +45,19 @@ impl Lease {
     #[must_use]
     pub fn holds(&self) -> bool {
         self.left().is_some()
+    }
+
+    /// Runs a task only while the lease holds, if there is one. The lease is checked before each step,
+    /// because the process may have been suspended since the previous one.
+    pub(crate) fn fence<F: Future>(
+        lease: Option<Arc<Self>>,
+        task: F,
+    ) -> impl Future<Output = F::Output> {
+        let mut task = Box::pin(task);
+        poll_fn(move |context| match &lease {
+            Some(lease) if !lease.holds() => Poll::Pending,
+            _ => task.as_mut().poll(context),
+        })
     }
 
     /// Waits for its end.
