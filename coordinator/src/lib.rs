@@ -29,6 +29,7 @@ pub mod restore;
 pub mod secret;
 pub mod smtp;
 pub mod store;
+mod texts;
 pub mod tls;
 pub mod token;
 pub mod web_sessions;

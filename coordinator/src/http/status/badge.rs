@@ -6,8 +6,8 @@ use vigilmon_common::uptime::Percent;
 
 use super::document::Document;
 use super::page::colour;
-use super::texts::Texts;
 use super::view::Entry;
+use crate::texts::Texts;
 
 /// Room on both sides of a text.
 const MARGIN: usize = 6;

@@ -17,11 +17,11 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
 use super::document::Document;
-use super::texts::Texts;
 use super::view::View;
 use super::visit::Place;
 use super::{PublicPages, badge, feed, page};
 use crate::api::access::status_page::{PublicPage, Standing};
+use crate::texts::Texts;
 
 /// What time alone changes, such as the uptime of a day, is shown at most so late.
 const FRESH: Duration = Duration::from_secs(60);

@@ -11,11 +11,10 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Percent, Span};
 
 use super::document::Document;
-use super::page::utc;
-use super::texts::Texts;
 use super::view::{Entry, View};
 use crate::api::access::status_page::PublicPage;
 use crate::token;
+use crate::texts::{Texts, utc};
 
 /// Most entries of a feed.
 const ITEMS_MAX: usize = 100;

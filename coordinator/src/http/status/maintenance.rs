@@ -5,9 +5,8 @@ use askama::filters::HtmlSafe;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::{Text, parts};
 
-use super::page::{minute, utc};
-use super::texts::Texts;
 use super::view::View;
+use crate::texts::{Texts, minute, utc};
 
 /// A window with all of its listed occurrences.
 #[derive(Template)]

@@ -53,7 +53,6 @@ mod page;
 mod password;
 mod simple_page;
 mod subscribe;
-mod texts;
 mod view;
 mod visit;
 

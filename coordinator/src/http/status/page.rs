@@ -15,14 +15,13 @@ use sha2::{Digest, Sha256};
 use vigilmon_common::status_page::{
     Post, PublicStatus, StatusPage, Text, notices, open_notice, parts,
 };
-use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Outage, Uptime};
 
 use super::document::{CACHING, Document};
 use super::maintenance::{Announcement, announcements};
-use super::texts::Texts;
 use super::view::{DAYS, Entry, View};
 use crate::api::access::status_page::PublicPage;
+use crate::texts::{Texts, minute, utc};
 
 /// Outages of an entry that are listed; the bar shows them all.
 const OUTAGES_MAX: usize = 5;
@@ -331,17 +330,6 @@ fn outage_shown(outage: &Outage, texts: &Texts) -> OutageShown {
     }
 }
 
-/// A time for who runs no script.
-pub(super) fn utc(time: Time) -> String {
-    minute(time).replace('T', " ").replace('Z', "")
-}
-
-/// The same for a script: a minute is enough.
-pub(super) fn minute(time: Time) -> String {
-    let text = time.to_rfc3339();
-    text.chars().take(16).chain(['Z']).collect()
-}
-
 impl Bar {
     fn of(days: &[Uptime]) -> Self {
         let mut bar = Self::default();
@@ -392,6 +380,8 @@ impl Bar {
 
 #[cfg(test)]
 mod tests {
+    use vigilmon_common::time::Time;
+
     use std::time::Duration;
 
     use vigilmon_common::uptime::{DAY, Span};

@@ -15,10 +15,10 @@ use vigilmon_common::public_url::BasePath;
 
 use super::BELOW;
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
-use super::texts::Texts;
 use super::visit::{Place, Visit};
 use crate::api::access::page_password::{Denial, PagePasswordAccess, SESSION_LIFETIME};
 use crate::http::pages::cookie;
+use crate::texts::Texts;
 
 /// The name of the form's field.
 const FIELD: &str = "password";

@@ -10,8 +10,8 @@ use axum::response::{Html, IntoResponse, Response};
 use vigilmon_common::form_data;
 
 use super::page::{hash, style};
-use super::texts::Texts;
 use super::visit::Visit;
+use crate::texts::Texts;
 
 /// The size limit of a submitted form, in bytes.
 const FORM_MAX: usize = 16 * 1024;

@@ -12,9 +12,9 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::subscriber::{LinkPurpose, LinkToken, SubscriberState};
 
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
-use super::texts::Texts;
 use super::visit::Visit;
 use crate::api::access::status_page::StatusPageAccess;
+use crate::texts::Texts;
 
 /// The longest rejected input that is shown again for correction, in bytes.
 const ECHO_MAX: usize = 254;

@@ -1,5 +1,5 @@
-//! What Vigilmon itself writes on status pages, in each of their languages. All texts stand in
-//! `texts/status_pages.toml`; a language that lacks one fails the tests.
+//! The built-in text of status pages and subscriber emails, in each language. It is read from
+//! `texts/status_pages.toml`, and a test fails if a language lacks an entry.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -8,14 +8,13 @@ use std::time::Duration;
 use serde::Deserialize;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::{Language, PostStatus, PublicStatus};
+use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Percent, Uptime};
-
-use super::page::utc;
 
 /// The texts of one language, by the names that they have in the file.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Texts {
+pub(crate) struct Texts {
     all_up: String,
     some_unknown: String,
     some_degraded: String,
@@ -33,42 +32,42 @@ pub(super) struct Texts {
     monitoring: String,
     resolved: String,
     days_ago: String,
-    pub(super) today: String,
+    pub(crate) today: String,
     uptime: String,
     uptime_in: String,
-    pub(super) no_data: String,
+    pub(crate) no_data: String,
     bar: String,
-    pub(super) subscribe_heading: String,
-    pub(super) subscribe_text: String,
-    pub(super) subscribe_label: String,
-    pub(super) subscribe_button: String,
-    pub(super) subscribe_invalid: String,
-    pub(super) subscribe_off: String,
-    pub(super) inbox_heading: String,
-    pub(super) inbox_text: String,
-    pub(super) confirm_heading: String,
-    pub(super) confirm_text: String,
-    pub(super) confirm_button: String,
-    pub(super) confirmed_heading: String,
-    pub(super) confirmed_text: String,
-    pub(super) unsubscribe_heading: String,
-    pub(super) unsubscribe_text: String,
-    pub(super) unsubscribe_button: String,
-    pub(super) unsubscribed_heading: String,
-    pub(super) unsubscribed_text: String,
-    pub(super) link_invalid_heading: String,
-    pub(super) link_invalid_text: String,
-    pub(super) link_expired_heading: String,
-    pub(super) link_expired_text: String,
-    pub(super) unavailable_heading: String,
-    pub(super) unavailable_text: String,
+    pub(crate) subscribe_heading: String,
+    pub(crate) subscribe_text: String,
+    pub(crate) subscribe_label: String,
+    pub(crate) subscribe_button: String,
+    pub(crate) subscribe_invalid: String,
+    pub(crate) subscribe_off: String,
+    pub(crate) inbox_heading: String,
+    pub(crate) inbox_text: String,
+    pub(crate) confirm_heading: String,
+    pub(crate) confirm_text: String,
+    pub(crate) confirm_button: String,
+    pub(crate) confirmed_heading: String,
+    pub(crate) confirmed_text: String,
+    pub(crate) unsubscribe_heading: String,
+    pub(crate) unsubscribe_text: String,
+    pub(crate) unsubscribe_button: String,
+    pub(crate) unsubscribed_heading: String,
+    pub(crate) unsubscribed_text: String,
+    pub(crate) link_invalid_heading: String,
+    pub(crate) link_invalid_text: String,
+    pub(crate) link_expired_heading: String,
+    pub(crate) link_expired_text: String,
+    pub(crate) unavailable_heading: String,
+    pub(crate) unavailable_text: String,
     started_title: String,
     started_text: String,
     ended_title: String,
     ended_text: String,
     maintenance: String,
-    pub(super) maintenance_planned: String,
-    pub(super) maintenance_in_progress: String,
+    pub(crate) maintenance_planned: String,
+    pub(crate) maintenance_in_progress: String,
     maintenance_generic: String,
     maintenance_total: String,
     affected: String,
@@ -80,24 +79,24 @@ pub(super) struct Texts {
     interrupted_text: String,
     list_separator: String,
     outages: String,
-    pub(super) not_over: String,
+    pub(crate) not_over: String,
     more: String,
-    pub(super) past: String,
-    pub(super) feed: String,
-    pub(super) as_of: String,
-    pub(super) zone: String,
-    pub(super) empty: String,
-    pub(super) not_found: String,
-    pub(super) not_found_text: String,
-    pub(super) back: String,
-    pub(super) stale: String,
-    pub(super) private_heading: String,
-    pub(super) private_text: String,
-    pub(super) password: String,
-    pub(super) password_submit: String,
-    pub(super) password_wrong: String,
-    pub(super) password_throttled: String,
-    pub(super) password_busy: String,
+    pub(crate) past: String,
+    pub(crate) feed: String,
+    pub(crate) as_of: String,
+    pub(crate) zone: String,
+    pub(crate) empty: String,
+    pub(crate) not_found: String,
+    pub(crate) not_found_text: String,
+    pub(crate) back: String,
+    pub(crate) stale: String,
+    pub(crate) private_heading: String,
+    pub(crate) private_text: String,
+    pub(crate) password: String,
+    pub(crate) password_submit: String,
+    pub(crate) password_wrong: String,
+    pub(crate) password_throttled: String,
+    pub(crate) password_busy: String,
     decimal: String,
     percent: String,
     unit_days: String,
@@ -107,19 +106,19 @@ pub(super) struct Texts {
 }
 
 static ALL: LazyLock<HashMap<String, Texts>> = LazyLock::new(|| {
-    let file = include_str!("../../../texts/status_pages.toml");
+    let file = include_str!("../texts/status_pages.toml");
     toml::from_str(file).expect("a test reads it")
 });
 
 impl Texts {
     /// Those of a language.
-    pub(super) fn of(language: Language) -> &'static Self {
+    pub(crate) fn of(language: Language) -> &'static Self {
         &ALL[language.as_str()]
     }
 
     /// The first line of a page that stands so, with the last word of an open notice. What is measured as
     /// well or unknown says what the notice says; worse is said itself.
-    pub(super) fn headline(&self, measured: PublicStatus, notice: Option<PostStatus>) -> &str {
+    pub(crate) fn headline(&self, measured: PublicStatus, notice: Option<PostStatus>) -> &str {
         match (measured, notice) {
             (PublicStatus::Down, _) => &self.all_down,
             (PublicStatus::Partial, _) => &self.some_down,
@@ -133,7 +132,7 @@ impl Texts {
         }
     }
 
-    pub(super) fn status(&self, status: PublicStatus) -> &str {
+    pub(crate) fn status(&self, status: PublicStatus) -> &str {
         match status {
             PublicStatus::Up => &self.up,
             PublicStatus::Unknown => &self.unknown,
@@ -143,7 +142,7 @@ impl Texts {
         }
     }
 
-    pub(super) fn post(&self, status: PostStatus) -> &str {
+    pub(crate) fn post(&self, status: PostStatus) -> &str {
         match status {
             PostStatus::Investigating => &self.investigating,
             PostStatus::Identified => &self.identified,
@@ -152,27 +151,27 @@ impl Texts {
         }
     }
 
-    pub(super) fn days_ago(&self, days: u32) -> String {
+    pub(crate) fn days_ago(&self, days: u32) -> String {
         self.days_ago.replace("{days}", &days.to_string())
     }
 
-    pub(super) fn bar(&self, days: u32) -> String {
+    pub(crate) fn bar(&self, days: u32) -> String {
         self.bar.replace("{days}", &days.to_string())
     }
 
-    pub(super) fn outages(&self, count: usize) -> String {
+    pub(crate) fn outages(&self, count: usize) -> String {
         self.outages.replace("{count}", &count.to_string())
     }
 
     /// The title and text of the feed entry for the start of an outage.
-    pub(super) fn outage_started(&self, name: &str, time: &str) -> (String, String) {
+    pub(crate) fn outage_started(&self, name: &str, time: &str) -> (String, String) {
         // The name is inserted last, because it may contain a placeholder.
         let fill = |text: &str| text.replace("{time}", time).replace("{name}", name);
         (fill(&self.started_title), fill(&self.started_text))
     }
 
     /// The title and text of the feed entry for the end of an outage.
-    pub(super) fn outage_ended(
+    pub(crate) fn outage_ended(
         &self,
         name: &str,
         time: &str,
@@ -182,7 +181,7 @@ impl Texts {
     }
 
     /// Like [`Self::outage_ended`], for an outage that continues into a maintenance window.
-    pub(super) fn outage_interrupted(
+    pub(crate) fn outage_interrupted(
         &self,
         name: &str,
         time: &str,
@@ -213,24 +212,24 @@ impl Texts {
     }
 
     /// The announcement of a window, or a generic text if it has none.
-    pub(super) fn announcement<'a>(&'a self, window: &'a PublicWindow) -> &'a str {
+    pub(crate) fn announcement<'a>(&'a self, window: &'a PublicWindow) -> &'a str {
         match window.announcement.as_str() {
             "" => &self.maintenance_generic,
             text => text,
         }
     }
 
-    pub(super) fn affected(&self, names: &[String]) -> String {
+    pub(crate) fn affected(&self, names: &[String]) -> String {
         self.affected
             .replace("{names}", &names.join(&self.list_separator))
     }
 
-    pub(super) fn more_dates(&self, count: usize) -> String {
+    pub(crate) fn more_dates(&self, count: usize) -> String {
         self.more_dates.replace("{count}", &count.to_string())
     }
 
     /// The title and text that announce a window.
-    pub(super) fn maintenance_scheduled(&self, window: &PublicWindow) -> (String, String) {
+    pub(crate) fn maintenance_scheduled(&self, window: &PublicWindow) -> (String, String) {
         let times = self
             .scheduled_text
             .replace("{start}", &utc(window.starts_at));
@@ -241,7 +240,7 @@ impl Texts {
     }
 
     /// The title and text for the end of a window.
-    pub(super) fn maintenance_completed(&self, window: &PublicWindow) -> (String, String) {
+    pub(crate) fn maintenance_completed(&self, window: &PublicWindow) -> (String, String) {
         let times = self
             .completed_text
             .replace("{start}", &utc(window.starts_at));
@@ -250,11 +249,11 @@ impl Texts {
         (self.completed_title.clone(), text)
     }
 
-    pub(super) fn more(&self, count: usize) -> String {
+    pub(crate) fn more(&self, count: usize) -> String {
         self.more.replace("{count}", &count.to_string())
     }
 
-    pub(super) fn percent(&self, share: Percent) -> String {
+    pub(crate) fn percent(&self, share: Percent) -> String {
         let text = share.to_string();
         let number = text.trim_end_matches('%');
         self.percent
@@ -262,7 +261,7 @@ impl Texts {
     }
 
     /// The uptime, followed by the time under maintenance if there was any.
-    pub(super) fn uptime(&self, whole: &Uptime, days: u32) -> String {
+    pub(crate) fn uptime(&self, whole: &Uptime, days: u32) -> String {
         let uptime = self.observed_uptime(whole, days);
         if whole.maintenance.is_zero() {
             return uptime;
@@ -289,7 +288,7 @@ impl Texts {
     }
 
     /// A length of time in its two largest units.
-    pub(super) fn span(&self, span: Duration) -> String {
+    pub(crate) fn span(&self, span: Duration) -> String {
         let seconds = span.as_secs();
         let (minutes, hours) = (seconds / 60, seconds / 3600);
         let part = |text: &str, n: u64| text.replace("{n}", &n.to_string());
@@ -314,6 +313,17 @@ impl Texts {
     }
 }
 
+/// A time in UTC for readers, such as `2026-01-31 14:05`.
+pub(crate) fn utc(time: Time) -> String {
+    minute(time).replace('T', " ").replace('Z', "")
+}
+
+/// A time in UTC for scripts, such as `2026-01-31T14:05Z`.
+pub(crate) fn minute(time: Time) -> String {
+    let text = time.to_rfc3339();
+    text.chars().take(16).chain(['Z']).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -323,7 +333,7 @@ mod tests {
     #[test]
     fn every_language_has_every_text() {
         assert_eq!(ALL.len(), Language::ALL.len());
-        let file = include_str!("../../../texts/status_pages.toml");
+        let file = include_str!("../texts/status_pages.toml");
         let all: HashMap<String, HashMap<String, String>> = toml::from_str(file).unwrap();
         let filled = |text: &str| {
             let words = text.split('{').skip(1);
