@@ -18,6 +18,7 @@ pub mod http;
 pub mod init;
 mod keys;
 mod listener;
+mod mailing;
 pub mod metrics;
 pub mod notify;
 pub mod oidc;

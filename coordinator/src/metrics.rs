@@ -23,10 +23,12 @@ use crate::store::DeliveryResult;
 
 mod heartbeats;
 mod http;
+mod mailings;
 mod snapshot;
 
 pub use heartbeats::{Heartbeats, PingCounters, PingLabel};
 pub use http::HttpMetrics;
+use mailings::MailingMetrics;
 pub(crate) use snapshot::Snapshot;
 use snapshot::{Exported, saturate};
 
@@ -105,6 +107,7 @@ pub struct Metrics {
     pub monitors: Family<StatusLabel, Gauge>,
     /// Heartbeats and their pings.
     pub heartbeats: Heartbeats,
+    pub(crate) mailings: MailingMetrics,
     /// The HTTP door.
     pub http: Arc<HttpMetrics>,
     /// Open incidents, as of the scrape.
@@ -144,6 +147,7 @@ impl Metrics {
             outbox_pending: Family::default(),
             monitors: Family::default(),
             heartbeats: Heartbeats::default(),
+            mailings: MailingMetrics::default(),
             http,
             incidents: Family::default(),
             agents: Family::default(),
@@ -188,6 +192,7 @@ impl Metrics {
         );
         registry.register("monitors", "Monitors by status", made.monitors.clone());
         made.heartbeats.register(&mut registry);
+        made.mailings.register(&mut registry);
         registry.register("incidents_open", "Open incidents", made.incidents.clone());
         registry.register(
             "region_agents",

@@ -9,6 +9,7 @@ use vigilmon_common::notify::delivery::Failure;
 
 pub(crate) mod address;
 pub(crate) mod message;
+mod priority;
 mod relay;
 mod session;
 #[cfg(test)]
@@ -16,7 +17,7 @@ pub(crate) mod testkit;
 
 pub use relay::{Authorities, Encryption, Hello, Smtp, URL_FIELD};
 use session::UNUSABLE;
-pub(crate) use session::{Answers, Session, Sessions};
+pub(crate) use session::{Answers, NEEDS_UTF8, SendError, Session, Sessions};
 
 /// How long the relay may take to answer when it is only looked at.
 const REACH_PATIENCE: Duration = Duration::from_secs(5);

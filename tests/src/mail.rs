@@ -17,6 +17,9 @@ const DELIVERY_WITHIN: Duration = Duration::from_secs(30);
 /// The name of the file of the authority that signed the certificate.
 const AUTHORITY: &str = "ca.pem";
 
+/// An answer for [`MailServer::refuse`]: the message is kept, but not acknowledged until the next call.
+pub const HOLD: &str = "250 hold";
+
 /// How the way to a server is protected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Protection {

@@ -16,6 +16,7 @@ use crate::time::Time;
 use crate::uptime::report::RETENTION;
 use crate::uptime::{Span, Spans};
 
+mod announcements;
 mod index;
 mod public;
 mod record;

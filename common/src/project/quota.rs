@@ -264,6 +264,30 @@ impl Project {
         })
     }
 
+    /// Adds one email to a status page subscriber to the count of the current day.
+    ///
+    /// # Errors
+    /// Only a fifth of the daily limit is left, which is reserved for alerts.
+    pub fn reserve_subscriber_email(
+        &self,
+        count: EmailCount,
+        now: Time,
+    ) -> Result<EmailCount, QuotaExceeded> {
+        let sent = count.today(now);
+        let is_used_up = |limit: &u32| sent >= limit - limit / 5;
+        let Some(limit) = self.limits().mails.filter(is_used_up) else {
+            return self.reserve_emails(count, 1, now);
+        };
+        Err(QuotaExceeded {
+            message: format!(
+                "{} has used {sent} of its limit of {} per day, and the rest is reserved for alerts",
+                self.with_plan(self.overrides.mails.is_some()),
+                counted(limit, "email"),
+            ),
+            hint: format!("wait until 00:00 UTC, or {RAISE_LIMIT}"),
+        })
+    }
+
     /// The interval of a new monitor that does not specify one.
     #[must_use]
     pub fn default_interval(&self) -> Duration {

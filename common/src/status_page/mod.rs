@@ -20,6 +20,7 @@ mod draft;
 mod image;
 mod links;
 mod look;
+pub mod mailing;
 mod password;
 mod post;
 mod status;

@@ -11,6 +11,7 @@ mod alerting;
 mod fleet;
 mod host;
 mod incidents;
+mod mailings;
 mod projects;
 
 /// The most findings of one kind.
@@ -43,6 +44,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
     findings.extend(alerting::alarms(&configuration));
     findings.extend(alerting::silences(&routing, &ctx.directory(), now));
     findings.extend(host::mail(surroundings).await);
+    findings.extend(mailings::stalled(ctx));
     findings.extend(host::coordinators(surroundings).await?);
     let (Ok(state), Ok(history)) = (stores.state.size().await, stores.history.size().await) else {
         let closed = ApiError::Unavailable("the stores are closed".to_owned());

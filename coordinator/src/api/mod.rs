@@ -38,6 +38,7 @@ pub(crate) mod fleet;
 mod hasher;
 pub(crate) mod heartbeat;
 pub(crate) mod incident;
+mod mailing;
 pub(crate) mod member;
 mod method;
 mod methods;

@@ -8,7 +8,7 @@ use vigilmon_proto::convert::status_page::{
 use vigilmon_proto::v1;
 
 use super::status_page_draft::SubmittedPage;
-use super::{ApiError, Editor, Object, Result, Viewer, error, etag, names, page, trust};
+use super::{ApiError, Editor, Object, Result, Viewer, error, etag, mailing, names, page, trust};
 
 /// How often an update without an etag is attempted while others edit the same page.
 const EDIT_TRIES: u32 = 10;
@@ -35,6 +35,7 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Resu
     let stored = ctx.status_page(&request.r#ref)?;
     Ok(v1::StatusPage {
         posts: stored.posts.iter().rev().map(post_to_wire).collect(),
+        mailings: mailing::queue(ctx, stored.page.id),
         ..to_wire(ctx, &stored.page)
     })
 }

@@ -30,6 +30,7 @@ use crate::grpc::{self, Api, Coordinators, Surroundings};
 use crate::http::demo::{Demo, PAGES_MAX};
 use crate::http::{self, Pings, PublicPages, Routes, Site};
 use crate::keys::Keys;
+use crate::mailing::MailingSender;
 use crate::metrics::Metrics;
 use crate::notify::{self, Senders};
 use crate::oidc;
@@ -134,8 +135,14 @@ impl Term {
             clock: Arc::clone(clock),
             metrics,
         });
-        let run = worker.under(lease).run(mailbox, self.notifier.stop_token());
+        let stop = self.notifier.stop_token();
+        let run = worker.under(lease.clone()).run(mailbox, stop.clone());
         self.notifier.spawn("notifier", Policy::Critical, run);
+        if let Some(smtp) = options.smtp.clone() {
+            let sender = MailingSender::new(engine.clone(), smtp, self.link_base())?;
+            let run = sender.run(lease, stop);
+            self.notifier.spawn("mailing sender", Policy::Critical, run);
+        }
         Ok(engine)
     }
 

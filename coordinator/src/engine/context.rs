@@ -18,6 +18,7 @@ use super::applied::Applied;
 use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
+use super::mailings::SharedMailings;
 use super::projects::Projects;
 use super::statuses::StatusCache;
 use super::uptime::SharedUptime;
@@ -91,6 +92,7 @@ pub(crate) struct EngineContext {
     pub(crate) notifier: Arc<dyn Notifier>,
     pub(crate) projects: Projects,
     pub(crate) accounts: SharedAccounts,
+    pub(crate) mailings: SharedMailings,
     /// The monitors that fail in some regions against the others; mostly none.
     pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
     /// The state of the monitors that others may depend on.

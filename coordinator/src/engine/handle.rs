@@ -20,6 +20,7 @@ mod answers;
 mod configuration;
 mod door;
 mod heartbeats;
+mod mailings;
 mod members;
 mod observe;
 mod past;

@@ -11,6 +11,7 @@ use vigilmon_common::decide::{self, Status};
 use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::{LogChange, MaintenanceLog, PublicWindow, Target};
+use vigilmon_common::status_page::mailing::Announcement;
 use vigilmon_common::status_page::{PageEntry, PublicStatus, Standing, StatusPage};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Spans};
@@ -117,6 +118,13 @@ impl ProjectState {
     ) -> Vec<PublicWindow> {
         let (directory, log) = (self.directory.read(), self.maintenance.read());
         log.upcoming(&entries(page, &directory), now, ahead)
+    }
+
+    /// See [`MaintenanceLog::announcements`].
+    pub(super) fn announcements(&self, of: &[MonitorId], now: Time) -> Vec<(Time, Announcement)> {
+        let (directory, log) = (self.directory.read(), self.maintenance.read());
+        let entries: Vec<_> = of.iter().filter_map(|id| target(&directory, *id)).collect();
+        log.announcements(&entries, now)
     }
 
     /// The page's windows that ended after `since`.

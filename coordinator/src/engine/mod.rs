@@ -23,6 +23,7 @@ mod handle;
 mod heartbeats;
 mod incidents;
 mod janitor;
+mod mailings;
 mod maintenance;
 mod notifier;
 mod owner;
@@ -57,6 +58,7 @@ pub use handle::{CheckRow, CheckTarget, Handle, IncidentPlace, UptimeLately, Wat
 pub(crate) use handle::{HandedOver, MonitorHistory, ProjectSummary, SimulationPermit};
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
+pub(crate) use mailings::{EmailResult, MailingStatus, StalledPage, SubscriberEmail};
 pub use start::{Options, start, start_with};
 pub(crate) use statuses::MonitorReadings;
 pub use statuses::{HeartbeatStatuses, MonitorStatuses, StatusCache};

@@ -26,6 +26,7 @@ use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments, stored_
 use super::handle::{Answers, Handle};
 use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
 use super::janitor;
+use super::mailings::SharedMailings;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
 use super::projects::Projects;
 use super::reroutes::StoredOutbox;
@@ -169,6 +170,7 @@ fn environment(
         notifier: Arc::clone(&options.notifier),
         projects: Projects::load(state, &options.public_url, now),
         accounts: SharedAccounts::new(state.accounts.clone()),
+        mailings: SharedMailings::load(state),
         events: Events::new(state.commit),
         outvoted: Default::default(),
         ancestors: Ancestors::load(state.incidents.values()),

@@ -101,8 +101,7 @@ impl Mailer {
         let addresses: Vec<Address> = to.iter().map(|one| one.address.clone()).collect();
         let mut all = addresses.iter().chain([&self.from.email]);
         if all.any(address::needs_utf8) && !session.takes_utf8() {
-            let text = "this address requires SMTPUTF8, which the SMTP server does not support";
-            let failure = Failure::new(FailureKind::Permanent, text);
+            let failure = Failure::new(FailureKind::Permanent, smtp::NEEDS_UTF8);
             let refused = (0..to.len()).map(|place| (place, failure.clone()));
             return Ok(Answers {
                 refused: refused.collect(),

@@ -15,6 +15,7 @@ use vigilmon_common::server_names;
 use vigilmon_runtime::tls;
 
 use super::address::wire_form;
+use super::priority::Priority;
 
 /// The ports by convention: of mail that is encrypted from the start, of mail that asks for it, of
 /// plain relays.
@@ -42,6 +43,8 @@ pub struct Smtp {
     pub(crate) from: Mailbox,
     hello: Option<Hello>,
     authorities: Authorities,
+    /// Shared by all clones.
+    pub(super) priority: Priority,
 }
 
 /// How this machine names itself to the relay.
@@ -90,6 +93,7 @@ impl Smtp {
                 from,
                 hello: None,
                 authorities: Authorities::default(),
+                priority: Priority::default(),
             }),
             _ => Err(problems),
         }

@@ -23,6 +23,7 @@ use vigilmon_runtime::tls_failure::TlsFailure;
 
 use super::address::needs_utf8;
 use super::one_line;
+use super::priority::Claim;
 use super::relay::{Encryption, Smtp, is_full_name};
 
 /// How long the relay may take for each answer before it has the text.
@@ -40,6 +41,10 @@ const GOODBYE_WITHIN: Duration = Duration::from_secs(1);
 const SESSIONS_MAX: usize = 4;
 /// Longest answer that is repeated, in characters.
 const SAID_MAX: usize = 200;
+
+/// The error for an address that is not ASCII.
+pub(crate) const NEEDS_UTF8: &str =
+    "this address requires SMTPUTF8, which the SMTP server does not support";
 
 /// What a failure begins with that is no answer of the relay.
 pub(super) const UNUSABLE: &str = "SMTP connection failed: ";
@@ -61,6 +66,15 @@ pub(crate) struct Session<'a> {
     is_broken: bool,
     of: &'a Sessions,
     _place: SemaphorePermit<'a>,
+    _claim: Claim<'a>,
+}
+
+/// Why an email to a single recipient was not sent.
+pub(crate) enum SendError {
+    /// The failure does not depend on the email, so the next one would fail too.
+    Server(Failure),
+    /// The failure may be specific to this recipient or message.
+    Email(Failure),
 }
 
 /// What the relay answered to one mail.
@@ -92,6 +106,20 @@ impl Sessions {
 
     /// A session that another mail has left, or a new one.
     pub(crate) async fn open(&self) -> Result<Session<'_>, Failure> {
+        self.open_with(self.smtp.priority.regular().await).await
+    }
+
+    /// Opens a low-priority session, once no other session with the SMTP server is open. Leave it
+    /// when [`Self::is_bulk_preempted`].
+    pub(crate) async fn open_bulk(&self) -> Result<Session<'_>, Failure> {
+        self.open_with(self.smtp.priority.bulk().await).await
+    }
+
+    pub(crate) fn is_bulk_preempted(&self) -> bool {
+        self.smtp.priority.is_bulk_preempted()
+    }
+
+    async fn open_with<'a>(&'a self, claim: Claim<'a>) -> Result<Session<'a>, Failure> {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let place = timeout(ANSWER_WITHIN, self.places.acquire()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
@@ -101,13 +129,17 @@ impl Sessions {
         };
         let connection = match self.left().await {
             Some(connection) => connection,
-            None => self.connect().await.map_err(|trouble| trouble.of_relay())?,
+            None => self.connect().await.map_err(|trouble| {
+                claim.connection_failed();
+                trouble.of_relay()
+            })?,
         };
         Ok(Session {
             connection,
             is_broken: false,
             of: self,
             _place: place,
+            _claim: claim,
         })
     }
 
@@ -205,6 +237,32 @@ impl Session<'_> {
             .supports_feature(Extension::SmtpUtfEight)
     }
 
+    /// Whether the session cannot send another email.
+    pub(crate) const fn is_broken(&self) -> bool {
+        self.is_broken
+    }
+
+    /// Sends an email to one recipient.
+    pub(crate) async fn send_one(
+        &mut self,
+        from: &Address,
+        to: &Address,
+        text: &[u8],
+    ) -> Result<(), SendError> {
+        if needs_utf8(to) && !self.takes_utf8() {
+            let failure = Failure::new(FailureKind::Permanent, NEEDS_UTF8);
+            return Err(SendError::Email(failure));
+        }
+        let to = std::slice::from_ref(to);
+        if let Err(trouble) = self.begin(from, to).await {
+            self.is_broken = true;
+            return Err(SendError::Server(trouble.of_relay()));
+        }
+        let mut answers = self.complete(to, text).await.map_err(SendError::Email)?;
+        let rejection = answers.refused.pop();
+        rejection.map_or(Ok(()), |(_, failure)| Err(SendError::Email(failure)))
+    }
+
     /// Sends one mail to those of its receivers whom the relay takes.
     ///
     /// # Errors
@@ -218,7 +276,16 @@ impl Session<'_> {
         if self.is_broken {
             return Err(Failure::transient("the SMTP server closed the session"));
         }
-        let refused = match self.ask(from, to).await {
+        if let Err(trouble) = self.begin(from, to).await {
+            self.is_broken = true;
+            return Err(trouble.of_relay());
+        }
+        self.complete(to, text).await
+    }
+
+    /// Completes the transaction that [`Self::begin`] started.
+    async fn complete(&mut self, to: &[Address], text: &[u8]) -> Result<Answers, Failure> {
+        let refused = match self.add_recipients(to).await {
             Ok(refused) => refused,
             Err(trouble) => {
                 self.is_broken = true;
@@ -248,20 +315,21 @@ impl Session<'_> {
         }
     }
 
-    /// Names sender and receivers; whom the relay refuses, and why.
-    async fn ask(
-        &mut self,
-        from: &Address,
-        to: &[Address],
-    ) -> Result<Vec<(usize, Failure)>, Trouble> {
-        let connection = &mut self.connection;
+    /// Starts a transaction with `MAIL FROM`.
+    async fn begin(&mut self, from: &Address, to: &[Address]) -> Result<(), Trouble> {
         let mut parameters = Vec::new();
         if needs_utf8(from) || to.iter().any(needs_utf8) {
             parameters.push(MailParameter::SmtpUtfEight);
             parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
         }
         let begin = Mail::new(Some(from.clone()), parameters);
-        within(ANSWER_WITHIN, connection.command(begin)).await?;
+        within(ANSWER_WITHIN, self.connection.command(begin)).await?;
+        Ok(())
+    }
+
+    /// Sends `RCPT TO` for each recipient. Returns the positions of the rejected ones, with the reasons.
+    async fn add_recipients(&mut self, to: &[Address]) -> Result<Vec<(usize, Failure)>, Trouble> {
+        let connection = &mut self.connection;
         let asking = async {
             let mut refused = Vec::new();
             for (place, receiver) in to.iter().enumerate() {
@@ -281,7 +349,9 @@ impl Session<'_> {
     /// Hands the text over; the code of the answer.
     async fn hand_over(&mut self, text: &[u8]) -> Result<String, Trouble> {
         within(ANSWER_WITHIN, self.connection.command(Data)).await?;
-        let response = within(TEXT_WITHIN, self.connection.message(text)).await?;
+        // lettre writes the final dot separately, which Nagle's algorithm delays by 40 ms per email.
+        let data = String::from_utf8_lossy(text).replace("\r\n.", "\r\n..") + "\r\n.\r\n";
+        let response = within(TEXT_WITHIN, self.connection.command(data)).await?;
         Ok(response.code().to_string())
     }
 

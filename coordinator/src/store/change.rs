@@ -18,6 +18,7 @@ use vigilmon_common::notify::row::Row;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::mailing::{Mailings, Progress};
 use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
@@ -79,6 +80,12 @@ pub enum Change {
     RemovePost(StatusPageId, u64),
     /// The subscribers of a status page changed.
     Subscriber(StatusPageId, SubscriberChange),
+    /// A status page's announced events or pending mailings changed.
+    PutMailings(StatusPageId, Box<Mailings>),
+    /// The cursor of a status page's mailings moved.
+    PutMailingProgress(StatusPageId, Box<Progress>),
+    /// Removes a status page's mailings and their cursor.
+    RemoveMailings(StatusPageId),
     /// A region was named.
     PutRegion(RegionRecord),
     /// A region is gone.
@@ -189,6 +196,10 @@ pub struct State {
     pub posts: BTreeMap<(StatusPageId, u64), Post>,
     /// The subscribers of each page that has ever had any.
     pub subscribers: BTreeMap<StatusPageId, Subscribers>,
+    /// The mailings of each page that has subscriptions enabled.
+    pub mailings: BTreeMap<StatusPageId, Mailings>,
+    /// Their cursors, once they have moved.
+    pub mailing_progress: BTreeMap<StatusPageId, Progress>,
     /// Regions.
     pub regions: BTreeMap<Region, RegionRecord>,
     /// Agents.
@@ -231,6 +242,8 @@ impl State {
             status_pages: BTreeMap::new(),
             posts: BTreeMap::new(),
             subscribers: BTreeMap::new(),
+            mailings: BTreeMap::new(),
+            mailing_progress: BTreeMap::new(),
             regions: BTreeMap::new(),
             agents: BTreeMap::new(),
             agent_tokens: BTreeMap::new(),

@@ -527,4 +527,4 @@ impl Stores {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -118,6 +118,7 @@ pub fn status_page_to_wire(
         create_time: Some(timestamp(page.created_at)),
         url: String::new(),
         posts: Vec::new(),
+        mailings: None,
     }
 }
 

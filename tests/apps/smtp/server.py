@@ -9,7 +9,8 @@ the HTML part, whether the connection was encrypted, who logged in, and when the
 connection is TLS from its first byte.
 
 FILE.refused, where it exists, says who is refused, a line each: an address and the answer to it,
-such as `full@example.com 452 4.2.2 Mailbox full`. With `--strict` clients must name themselves by a
+such as `full@example.com 452 4.2.2 Mailbox full`. The address may also be the sender's. With the answer
+`250 hold`, a message is kept but not acknowledged until the line is removed. With `--strict` clients must name themselves by a
 full host name or an address in brackets; as Postfix does, the server says so at the first
 receiver. With `--slow` the text of a message is answered after that time; with `--ascii` SMTPUTF8 is
 not offered.
@@ -39,6 +40,13 @@ class Keep:
         except FileNotFoundError:
             answers = {}
         return answers.get(address, "250 OK")
+
+    async def handle_MAIL(self, server, session, envelope, address, options) -> str:  # noqa: N802
+        answer = self.answer_to(address)
+        if answer.startswith("250"):
+            envelope.mail_from = address
+            envelope.mail_options.extend(options)
+        return answer
 
     async def handle_RCPT(self, server, session, envelope, address, options) -> str:  # noqa: N802
         name = session.host_name
@@ -70,6 +78,8 @@ class Keep:
         }
         with open(self.path, "a", encoding="utf-8") as out:
             out.write(json.dumps(line) + "\n")
+        while self.answer_to(envelope.rcpt_tos[0]) == "250 hold":
+            await asyncio.sleep(0.05)
         return "250 OK"
 
 

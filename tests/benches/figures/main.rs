@@ -22,6 +22,7 @@ mod simulate;
 mod site;
 mod status_page;
 mod storms;
+mod subscribers;
 mod summaries;
 mod system;
 mod uptime;
@@ -47,6 +48,7 @@ fn main() {
         ("heartbeats", heartbeats::print),
         ("uptime", uptime::print),
         ("status", status_page::print),
+        ("subscribers", subscribers::print),
         ("rest", rest::print),
         ("cluster", cluster::print),
         ("projects", projects::print),

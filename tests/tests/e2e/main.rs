@@ -45,6 +45,7 @@ mod kinds;
 mod local_time;
 mod machines;
 mod mail;
+mod mailings;
 mod maintenance;
 mod members;
 mod names;

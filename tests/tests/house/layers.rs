@@ -70,6 +70,7 @@ const PARTS: &[(&str, &[&str])] = &[
     ("forward", &["app", "engine", "notify", "store"]),
     ("channels", &["app", "grpc", "http", "notify"]),
     ("notify", &["api", "app", "engine", "grpc", "http"]),
+    ("mailing", &["api", "app", "grpc", "http", "notify"]),
     ("store", &["api", "app", "engine", "grpc", "http", "notify"]),
     ("smtp", &["app", "engine", "grpc", "http", "notify"]),
     ("engine", &["api", "app", "grpc", "http"]),

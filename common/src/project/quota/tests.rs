@@ -140,3 +140,20 @@ fn emails_are_counted_per_utc_day() {
     assert_eq!(next.today(next_day), 1);
     assert_eq!(next.refunded(1, late), next);
 }
+
+#[test]
+fn subscriber_emails_leave_a_fifth_of_the_limit_for_alerts() {
+    let now = Time::parse_rfc3339("2027-03-01T23:59:59Z").unwrap();
+    for (limit, allowed) in [(50, 40), (9, 8), (4, 4), (0, 0)] {
+        let mut project = project(Plan::Free);
+        project.overrides.mails = Some(limit);
+        let mut count = EmailCount::default();
+        while let Ok(next) = project.reserve_subscriber_email(count, now) {
+            count = next;
+        }
+        assert_eq!(count.sent, allowed);
+        assert!(project.reserve_emails(count, limit - allowed, now).is_ok());
+        let next_day = project.reserve_subscriber_email(count, now + Duration::from_secs(1));
+        assert_eq!(next_day.is_ok(), limit > 0);
+    }
+}

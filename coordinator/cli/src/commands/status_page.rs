@@ -12,6 +12,7 @@ use crate::flags::{Edited, EmptyText, Flags, non_empty};
 use crate::output::{self, Format};
 use crate::pages;
 
+mod mailings;
 mod post;
 mod show;
 mod subscribers;
@@ -108,6 +109,9 @@ pub(crate) async fn run(
                 format => {
                     let mut value = show::to_json(&page);
                     value["posts"] = page.posts.iter().map(post::to_json).collect();
+                    if let Some(queue) = &page.mailings {
+                        value["mailings"] = mailings::to_json(queue);
+                    }
                     output::data(format, &value);
                 }
             }

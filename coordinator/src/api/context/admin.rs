@@ -13,6 +13,7 @@ use super::{Admin, Operator};
 use crate::api::{ApiError, Result, Surroundings};
 use crate::engine::{
     AgentView, CommandError, NewApiToken, NewInvitation, ProjectSummary, RegionSettings,
+    StalledPage,
 };
 use crate::store::{
     AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
@@ -85,6 +86,7 @@ impl Operator {
 
     delegate! {
         pub(in crate::api) fn stores() -> &Stores;
+        pub(in crate::api) fn stalled_pages(has_smtp: bool) -> Vec<StalledPage>;
         pub(in crate::api) fn other_projects() -> Vec<ProjectSummary>;
         pub(in crate::api) fn accounts() -> Vec<Arc<Account>>;
         pub(in crate::api) fn memberships(email: &Email) -> Vec<(Arc<Project>, MemberRole)>;

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use vigilmon_common::cluster::Listed;
 use vigilmon_common::decide::View;
 use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
-use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, StatusPageId};
 use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::name::{Name, Region};
@@ -26,9 +26,9 @@ use vigilmon_common::uptime::{Span, Uptime};
 use super::{Resources, Viewer};
 use crate::api::{Object, Result, not_found};
 use crate::engine::{
-    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MonitorHistory,
-    MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, Standing, StreamPermit,
-    Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
+    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, Standing,
+    StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
 };
 use crate::store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -78,6 +78,7 @@ impl Viewer {
         pub(in crate::api) fn all_watched() -> Vec<Watched>;
         pub(in crate::api) fn configuration() -> Configuration;
         pub(in crate::api) fn epoch() -> Epoch;
+        pub(in crate::api) fn mailing_status(page: StatusPageId) -> Option<MailingStatus>;
     }
 
     delegate! {

@@ -42,6 +42,7 @@ impl Fleet {
         }
         store(self.review_presence(now).await)?;
         store(self.review_quarantine(now).await)?;
+        store(self.review_mailings(now).await)?;
         store(self.look_for_unjudged(now).await)
     }
 }

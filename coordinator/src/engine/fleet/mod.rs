@@ -38,6 +38,7 @@ mod clock_skew;
 mod departed;
 mod health;
 mod heartbeats;
+mod mailings;
 mod maintenance;
 mod monitors;
 mod own_downtime;
@@ -225,13 +226,16 @@ impl Fleet {
     }
 
     /// Commits; a storage error ends the process by the supervisor.
-    async fn commit(&self, changes: Vec<Change>) -> Result<(), Failure> {
+    async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
+        let mailings = &self.context.mailings;
+        let page_effects = mailings.prepare(&mut changes, self.context.clock.now());
         let events = self.context.events.begin(&changes);
         let commit = self.context.stores.state.commit(changes).await;
         let commit = commit.map_err(|e| Failure::Store(e.into()))?;
         if let Some(events) = events {
             events.committed(commit);
         }
+        mailings.committed(page_effects);
         Ok(())
     }
 

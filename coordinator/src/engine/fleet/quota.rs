@@ -54,7 +54,7 @@ impl ProjectFleet<'_> {
         self.save_email_count(count.refunded(emails, at)).await
     }
 
-    async fn save_email_count(&mut self, count: EmailCount) -> Result<(), Failure> {
+    pub(super) async fn save_email_count(&mut self, count: EmailCount) -> Result<(), Failure> {
         // `default` has no limit, and stores no record of its own.
         if !self.project.id.is_default() {
             let change = Change::PutEmailCount(self.project.id, count);

@@ -35,8 +35,16 @@ impl Handle {
         page: StatusPageId,
         number: u64,
     ) -> Result<(), CommandError> {
-        self.update_subscribers(page, move |all, now| all.confirm(number, now))
-            .await
+        self.fleet(move |fleet| {
+            Box::pin(async move {
+                // Earlier events get their jobs first, so that the new subscriber does not receive them.
+                fleet.review_page(page).await?;
+                fleet
+                    .update_subscribers(page, |all, now| all.confirm(number, now))
+                    .await
+            })
+        })
+        .await
     }
 
     /// Ends a subscription, if it still exists, without an audit entry.

@@ -13,8 +13,8 @@ use vigilmon_common::uptime::{Percent, Span};
 use super::document::Document;
 use super::view::{Entry, View};
 use crate::api::access::status_page::PublicPage;
-use crate::token;
 use crate::texts::{Texts, utc};
+use crate::token;
 
 /// Most entries of a feed.
 const ITEMS_MAX: usize = 100;

@@ -123,6 +123,8 @@ fn puts(state: State) -> Vec<Change> {
         status_pages,
         posts,
         subscribers,
+        mailings,
+        mailing_progress,
         regions,
         agents,
         agent_tokens,
@@ -164,6 +166,10 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(pages.map(|p| Change::PutStatusPage(Box::new(p))));
     let posts = posts.into_iter();
     puts.extend(posts.map(|((page, _), post)| Change::PutPost(page, Box::new(post))));
+    let mailings = mailings.into_iter();
+    puts.extend(mailings.map(|(page, it)| Change::PutMailings(page, Box::new(it))));
+    let cursors = mailing_progress.into_iter();
+    puts.extend(cursors.map(|(page, it)| Change::PutMailingProgress(page, Box::new(it))));
     for (page, subscribers) in subscribers {
         let changes = subscribers.into_changes();
         puts.extend(changes.map(|change| Change::Subscriber(page, change)));
@@ -215,6 +221,12 @@ impl Inner {
             Change::PutPost(page, post) => drop(state.posts.insert((page, post.number), *post)),
             Change::RemovePost(page, number) => drop(state.posts.remove(&(page, number))),
             Change::Subscriber(page, change) => state.change_subscribers(page, change),
+            Change::PutMailings(page, it) => drop(state.mailings.insert(page, *it)),
+            Change::PutMailingProgress(page, it) => drop(state.mailing_progress.insert(page, *it)),
+            Change::RemoveMailings(page) => {
+                state.mailings.remove(&page);
+                state.mailing_progress.remove(&page);
+            }
             Change::PutRegion(region) => {
                 state.regions.insert(region.region.clone(), region);
             }

@@ -17,6 +17,7 @@ mod fleet;
 mod heartbeat;
 mod history;
 mod incident;
+mod mailing;
 mod maintenance;
 mod mark;
 mod monitor;

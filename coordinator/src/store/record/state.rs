@@ -18,8 +18,8 @@ use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
 
 use super::{
-    Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, monitor, pb, raw, status_page,
-    time, unframe,
+    Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, pb, raw,
+    status_page, time, unframe,
 };
 use crate::store::change::incident_gone;
 use crate::store::{
@@ -64,10 +64,12 @@ enum Table {
     Link = 24,
     Subscriber = 25,
     SubscriberLedger = 26,
+    Mailings = 27,
+    MailingProgress = 28,
 }
 
 impl Table {
-    const ALL: [Self; 27] = [
+    const ALL: [Self; 29] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -95,6 +97,8 @@ impl Table {
         Self::Link,
         Self::Subscriber,
         Self::SubscriberLedger,
+        Self::Mailings,
+        Self::MailingProgress,
     ];
 }
 
@@ -263,6 +267,16 @@ impl Writes {
                 self.remove(numbered_key(Table::Post, page, number))
             }
             Change::Subscriber(page, change) => self.add_subscriber(page, change),
+            Change::PutMailings(page, it) => {
+                self.put(fleet(Table::Mailings, page.as_bytes()), &*it)
+            }
+            Change::PutMailingProgress(page, it) => {
+                self.put(fleet(Table::MailingProgress, page.as_bytes()), &*it);
+            }
+            Change::RemoveMailings(page) => {
+                self.remove(fleet(Table::Mailings, page.as_bytes()));
+                self.remove(fleet(Table::MailingProgress, page.as_bytes()));
+            }
             Change::PutRegion(r) => self.put(fleet(Region, r.region.as_str().as_bytes()), &r),
             Change::RemoveRegion(r) => self.remove(fleet(Region, r.as_str().as_bytes())),
             Change::PutAgent(a) => self.put(fleet(Agent, a.id.as_bytes()), &a),
@@ -569,6 +583,16 @@ fn take(
         Table::Subscriber => {
             let (page, subscriber) = read(value)?;
             state.change_subscribers(page, SubscriberChange::Put(subscriber));
+        }
+        Table::Mailings => {
+            let (page, it) =
+                mailing::of_page(key, value).map_err(|e| unreadable("mailings", &e))?;
+            state.mailings.insert(page, it);
+        }
+        Table::MailingProgress => {
+            let read = mailing::of_page(key, value);
+            let (page, it) = read.map_err(|e| unreadable("mailing progress", &e))?;
+            state.mailing_progress.insert(page, it);
         }
         Table::SubscriberLedger => {
             let (page, ledger) = read(value)?;

@@ -11,5 +11,5 @@ mod format;
 mod growth;
 mod parts;
 mod records;
-pub(super) mod samples;
+pub(crate) mod samples;
 mod secrets;

@@ -542,7 +542,7 @@ pub(super) fn maintenance_records() -> [Record; 2] {
     ]
 }
 
-pub(super) fn status_page(n: u64) -> StatusPage {
+pub(crate) fn status_page(n: u64) -> StatusPage {
     StatusPage {
         id: StatusPageId::from_bytes(bytes(n)),
         slug: Slug::parse("acme").unwrap(),

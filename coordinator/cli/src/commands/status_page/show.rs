@@ -6,7 +6,7 @@ use vigilmon_common::status_page::{EntryParts, Logo, LogoKind};
 use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
-use super::post;
+use super::{mailings, post};
 use crate::format;
 
 /// Most posts that people are shown.
@@ -65,8 +65,9 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     if page.subscriptions() {
         say("Notify after", &setting(page, "notify_after"));
     }
+    lines.extend(page.mailings.iter().flat_map(mailings::lines));
     if page.posts.is_empty() {
-        say("Posts", "none");
+        lines.extend(format::wrapped_field("Posts", "none"));
         return lines;
     }
     lines.push("  Posts".to_owned());

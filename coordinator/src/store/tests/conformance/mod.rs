@@ -1,6 +1,7 @@
 //! One suite for all engines: the same calls have the same answers, before and after a reopen.
 
 mod history;
+mod mailings;
 mod marks;
 mod pings;
 mod state;

@@ -1,0 +1,32 @@
+//! Findings about emails to the subscribers of status pages.
+
+use vigilmon_common::project::DEFAULT_PROJECT;
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{FINDINGS_MAX, Operator, finding};
+
+/// The pages whose emails cannot be sent.
+pub(super) fn stalled(ctx: &Operator) -> Vec<Finding> {
+    let has_smtp = ctx.surroundings().smtp.is_some();
+    let pages = ctx.stalled_pages(has_smtp).into_iter().take(FINDINGS_MAX);
+    let found = pages.map(|page| {
+        let slug = &page.slug;
+        let project = match page.project == DEFAULT_PROJECT {
+            true => String::new(),
+            false => format!(" --project {}", page.project),
+        };
+        let (cause, remedy) = match has_smtp {
+            true => (
+                page.error.as_str(),
+                format!("run `vigilmon{project} status-page show {slug}`"),
+            ),
+            false => (
+                "no SMTP server is configured",
+                "set VIGILMON_SMTP_URL, or disable the page's subscriptions".to_owned(),
+            ),
+        };
+        let text = format!("status page {slug} cannot email its subscribers: {cause}");
+        finding("mailings", FindingLevel::Warn, text, &remedy)
+    });
+    found.collect()
+}

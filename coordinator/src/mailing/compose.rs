@@ -1,0 +1,86 @@
+//! Builds a subscriber email: its headers, and its content as plain text and HTML.
+
+use askama::Template;
+use lettre::Address;
+use lettre::message::{Mailbox, MultiPart};
+use vigilmon_common::identity;
+use vigilmon_common::status_page::{Text, parts};
+
+use super::content::Content;
+use crate::engine::SubscriberEmail;
+use crate::smtp::message::{builder, header, unwrapped};
+use crate::texts::Texts;
+
+/// The color of the header and the button on a page without an accent color.
+const ACCENT_DEFAULT: &str = "#39414f";
+
+#[derive(Template)]
+#[template(path = "status/email.html")]
+struct Layout<'a> {
+    lang: &'static str,
+    title: &'a str,
+    accent: String,
+    content: &'a Content,
+    page_url: &'a str,
+    unsubscribe: &'a str,
+    unsubscribe_url: &'a str,
+}
+
+/// The email in its wire format. A repeat after a crash has the same Message-ID.
+pub(super) fn message(
+    from: &Mailbox,
+    to: &Address,
+    email: &SubscriberEmail,
+    public_url: &str,
+) -> anyhow::Result<Vec<u8>> {
+    let (page, subscriber) = (&email.page.page, &email.subscriber);
+    let content = Content::of(email, public_url);
+    let unsubscribe_url = subscriber.unsubscribe_url(page, public_url);
+    let layout = Layout {
+        lang: page.language.as_str(),
+        title: &page.title,
+        accent: page
+            .accent
+            .map_or_else(|| ACCENT_DEFAULT.to_owned(), |accent| accent.to_string()),
+        content: &content,
+        page_url: &page.url(public_url),
+        unsubscribe: &Texts::of(page.language).email_unsubscribe,
+        unsubscribe_url: &unsubscribe_url,
+    };
+    let (text, html) = (unwrapped(layout.text()), unwrapped(layout.render()?));
+    let job = email.job.as_ref();
+    let (number, at) = job.map_or((0, subscriber.since), |job| (job.number, job.at));
+    let name = format!("{} {number} {at} {}", page.id, subscriber.number);
+    let key = format!("status-{:016x}", identity::h(name.as_bytes()));
+    let one_click = "List-Unsubscribe=One-Click";
+    let message = builder(from, &content.subject, at, &key)
+        .to(Mailbox::new(None, to.clone()))
+        .raw_header(header("List-Unsubscribe", &format!("<{unsubscribe_url}>")))
+        .raw_header(header("List-Unsubscribe-Post", one_click))
+        .raw_header(header("Content-Language", layout.lang))
+        .multipart(MultiPart::alternative_plain_html(text, html))?;
+    Ok(message.formatted())
+}
+
+impl Layout<'_> {
+    /// The plain text alternative. Each link has a line of its own.
+    fn text(&self) -> String {
+        let content = self.content;
+        let mut blocks = vec![content.heading.clone()];
+        blocks.extend(content.paragraphs.iter().cloned());
+        blocks.push(format!("{}\n{}", content.action, content.action_url));
+        blocks.push(format!("-- \n{}", content.footer));
+        blocks.push(format!("{}\n{}\n", self.unsubscribe, self.unsubscribe_url));
+        blocks.join("\n\n")
+    }
+}
+
+impl Content {
+    /// Each paragraph as lines, which consist of plain text and links.
+    fn linked_paragraphs(&self) -> Vec<Vec<Vec<Text<'_>>>> {
+        let paragraphs = self.paragraphs.iter();
+        paragraphs
+            .map(|paragraph| paragraph.lines().map(parts).collect())
+            .collect()
+    }
+}

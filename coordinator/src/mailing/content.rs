@@ -1,0 +1,149 @@
+//! The words of a subscriber email, in the page's language. They include only what the page shows.
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::status_page::mailing::{Announcement, Event, Outage, WindowChange};
+use vigilmon_common::status_page::{Post, StatusPage};
+
+use crate::engine::SubscriberEmail;
+use crate::texts::{Texts, utc};
+
+/// The maximum length of a subject after the page's title, in characters.
+const SUMMARY_MAX: usize = 100;
+
+/// What the plain text and the HTML alternative have in common.
+pub(super) struct Content {
+    pub(super) subject: String,
+    pub(super) heading: String,
+    pub(super) paragraphs: Vec<String>,
+    /// The label of the main link.
+    pub(super) action: &'static str,
+    pub(super) action_url: String,
+    /// Why the recipient receives the email.
+    pub(super) footer: String,
+}
+
+/// The description of one event.
+#[derive(Default)]
+struct Update {
+    heading: String,
+    /// Follows the heading in the subject.
+    detail: Option<String>,
+    paragraphs: Vec<String>,
+}
+
+impl Content {
+    pub(super) fn of(email: &SubscriberEmail, public_url: &str) -> Self {
+        let page = &email.page.page;
+        let texts = Texts::of(page.language);
+        let titled = |text: &str| text.replace("{title}", &page.title);
+        let Some(job) = &email.job else {
+            let subject = titled(&texts.email_confirm_subject);
+            return Self {
+                heading: subject.clone(),
+                subject,
+                paragraphs: vec![texts.email_confirm_text.clone()],
+                action: &texts.email_confirm_action,
+                action_url: email.subscriber.confirm_url(page, public_url),
+                footer: texts.email_confirm_footer.clone(),
+            };
+        };
+        let update = match &job.event {
+            Event::Post(number) => {
+                let post = email.page.posts.iter().find(|it| it.number == *number);
+                post.map(|it| of_post(it, texts)).unwrap_or_default()
+            }
+            Event::OutagesStarted(outages) => of_outages(outages, false, page, texts),
+            Event::OutagesEnded(outages) => of_outages(outages, true, page, texts),
+            Event::Maintenance(change, window) => of_maintenance(*change, window, page, texts),
+        };
+        let mut summary = match &update.detail {
+            Some(detail) => format!("{}: {detail}", update.heading),
+            None => update.heading.clone(),
+        };
+        if let Some((end, _)) = summary.char_indices().nth(SUMMARY_MAX) {
+            summary.replace_range(end.., "…");
+        }
+        Self {
+            subject: format!("[{}] {summary}", page.title),
+            heading: update.heading,
+            paragraphs: update.paragraphs,
+            action: &texts.email_view_page,
+            action_url: page.url(public_url),
+            footer: titled(&texts.email_footer),
+        }
+    }
+}
+
+fn of_post(post: &Post, texts: &Texts) -> Update {
+    Update {
+        heading: texts.post(post.status).to_owned(),
+        detail: post.text.lines().next().map(str::to_owned),
+        paragraphs: vec![
+            post.text.clone(),
+            texts.email_posted.replace("{time}", &utc(post.at)),
+        ],
+    }
+}
+
+fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &Texts) -> Update {
+    let mut names = Vec::new();
+    let mut update = Update::default();
+    for outage in outages {
+        let Some(name) = public_name(page, outage.watched) else {
+            continue;
+        };
+        let (heading, text) = match outage.ended_at.filter(|_| have_ended) {
+            Some(end) => texts.outage_ended(&name, &utc(end), end.since(outage.since)),
+            None => texts.outage_started(&name, &utc(outage.since)),
+        };
+        update.heading = heading;
+        update.paragraphs.push(text);
+        names.push(name);
+    }
+    if names.len() > 1 {
+        let heading = match have_ended {
+            true => &texts.email_outages_ended,
+            false => &texts.email_outages_started,
+        };
+        update.heading.clone_from(heading);
+        update.detail = Some(names.join(", "));
+    }
+    update
+}
+
+fn of_maintenance(
+    change: WindowChange,
+    announcement: &Announcement,
+    page: &StatusPage,
+    texts: &Texts,
+) -> Update {
+    let heading = match change {
+        WindowChange::Scheduled => &texts.maintenance_planned,
+        WindowChange::Updated => &texts.email_maintenance_updated,
+        WindowChange::Canceled => &texts.email_maintenance_canceled,
+        WindowChange::EndedEarly => &texts.email_maintenance_ended,
+    };
+    let period = texts
+        .email_maintenance_period
+        .replace("{start}", &utc(announcement.window.starts_at))
+        .replace("{end}", &utc(announcement.window.ends_at));
+    let mut paragraphs = vec![announcement.text.clone(), period];
+    if !announcement.recurrence.is_empty() && change != WindowChange::Canceled {
+        paragraphs.push(texts.email_maintenance_recurs.clone());
+    }
+    let affected = announcement.affected.iter();
+    let names: Vec<String> = affected.filter_map(|id| public_name(page, *id)).collect();
+    if !names.is_empty() {
+        paragraphs.push(texts.affected(&names));
+    }
+    Update {
+        heading: heading.clone(),
+        detail: announcement.text.lines().next().map(str::to_owned),
+        paragraphs,
+    }
+}
+
+fn public_name(page: &StatusPage, watched: MonitorId) -> Option<String> {
+    let entry = page.entries.iter().find(|it| it.watched == watched)?;
+    Some(page.label(entry))
+}

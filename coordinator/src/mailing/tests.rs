@@ -1,0 +1,80 @@
+use std::sync::Arc;
+
+use vigilmon_common::status_page::mailing::{Event, Job};
+use vigilmon_common::status_page::subscriber::{Subscriber, SubscriberState};
+use vigilmon_common::status_page::{Language, Post, PostStatus};
+use vigilmon_common::time::Time;
+
+use super::{compose, redact};
+use crate::engine::{PublicPage, SubscriberEmail};
+use crate::store::tests::samples;
+
+fn post_email(title: &str, text: &str) -> SubscriberEmail {
+    let mut page = samples::status_page(1);
+    title.clone_into(&mut page.title);
+    (page.language, page.host) = (Language::English, None);
+    let post = Post {
+        number: 1,
+        at: Time::EPOCH,
+        status: PostStatus::Resolved,
+        text: text.to_owned(),
+    };
+    SubscriberEmail {
+        page: Arc::new(PublicPage {
+            page,
+            posts: vec![post],
+        }),
+        subscriber: Subscriber {
+            number: 1,
+            email: "user@example.com".parse().unwrap(),
+            state: SubscriberState::Confirmed,
+            since: Time::EPOCH,
+            confirmation_due: false,
+            secret: [7; 16],
+        },
+        job: Some(Job {
+            number: 1,
+            at: Time::EPOCH,
+            event: Event::Post(1),
+        }),
+        reserved_at: Time::EPOCH,
+    }
+}
+
+fn wire_format(email: &SubscriberEmail, public_url: &str) -> String {
+    let from = "vigilmon@example.org".parse().unwrap();
+    let to = "user@example.com".parse().unwrap();
+    String::from_utf8(compose::message(&from, &to, email, public_url).unwrap()).unwrap()
+}
+
+#[test]
+fn a_long_unsubscribe_url_is_neither_folded_nor_encoded() {
+    let public_url = format!("https://{}.example.com/some/prefix", "a".repeat(60));
+    let email = post_email("Acme", "Fixed");
+    let url = email
+        .subscriber
+        .unsubscribe_url(&email.page.page, &public_url);
+    let message = wire_format(&email, &public_url);
+    let header = format!("\r\nList-Unsubscribe: <{url}>\r\n");
+    assert!(message.contains(&header), "{message}");
+    assert!(message.contains(&format!("\r\n{url}\r\n")), "{message}");
+}
+
+#[test]
+fn a_title_or_a_post_cannot_inject_headers_or_html() {
+    let email = post_email("<i>\r\nBcc: a@b.c", "=?utf-8?q?x?= <script>\nCc: d@e.f");
+    let message = wire_format(&email, "https://example.com");
+    let (headers, body) = message.split_once("\r\n\r\n").unwrap();
+    for injected in ["\nBcc:", "\nCc:", "=?"] {
+        assert!(!headers.contains(injected), "{headers}");
+    }
+    let (_, html) = body.split_once("text/html").unwrap();
+    assert!(html.contains("script"), "{html}");
+    assert!(!html.contains("<script") && !html.contains("<i>"), "{html}");
+}
+
+#[test]
+fn smtp_responses_lose_addresses_and_links() {
+    let response = "554 <a@example.com> contains https://example.com/confirm/abc today";
+    assert_eq!(redact(response), "554 … contains … today");
+}
