@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (8, 17_342_087_286_638_259_550),
+        (9, 5_666_853_018_279_597_245),
         "stored messages changed: raise FORMAT, and list it in docs/operations/upgrading.md"
     );
 }
