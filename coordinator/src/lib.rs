@@ -11,6 +11,8 @@ pub mod daemon;
 pub mod demo;
 mod disk_space;
 pub mod engine;
+#[cfg(test)]
+mod fast_clock;
 mod forward;
 pub mod grpc;
 pub mod health;

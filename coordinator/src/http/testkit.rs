@@ -9,10 +9,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, Ping};
 use vigilmon_common::id::{Epoch, MonitorId};
-use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use crate::engine::{self, Actor, Handle, NoopNotifier};
+use crate::fast_clock::FastClock;
 use crate::http::{Hosts, HttpServer, Pings, PublicPages, Routes, serve, status};
 use crate::metrics::Metrics;
 use crate::secret::SecretKey;
@@ -27,6 +27,7 @@ pub(in crate::http) const PATIENCE: Duration = Duration::from_secs(20);
 
 pub(in crate::http) struct Scene {
     pub(in crate::http) engine: Handle,
+    pub(in crate::http) clock: Arc<FastClock>,
     pub(in crate::http) key: SecretKey,
     pub(in crate::http) address: SocketAddr,
     tasks: Supervisor,
@@ -68,9 +69,10 @@ impl Answer {
 impl Scene {
     pub(in crate::http) async fn start() -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
+        let clock = FastClock::start();
         let options = engine::Options {
             stores: memory::stores(Epoch::from_bytes([1; 16])),
-            clock: SystemClock::shared(),
+            clock: clock.clone(),
             notifier: Arc::new(NoopNotifier),
             metrics: Arc::new(Metrics::new()),
             owners: 1,
@@ -105,6 +107,7 @@ impl Scene {
         tasks.spawn("HTTP server", Policy::Critical, serve);
         Self {
             engine,
+            clock,
             key,
             address,
             tasks,

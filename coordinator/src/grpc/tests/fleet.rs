@@ -11,8 +11,9 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
-use super::scene::{FastClock, Scene};
+use super::scene::Scene;
 use crate::engine::{Actor, Arrival, SESSION_QUEUE};
+use crate::fast_clock::FastClock;
 
 #[tokio::test]
 async fn the_fleet_is_listed_and_its_tokens_revoked() {

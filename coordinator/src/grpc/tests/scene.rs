@@ -1,6 +1,6 @@
 //! A coordinator's engine and gRPC server in this process, reached over a loopback socket.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
@@ -23,7 +23,7 @@ use vigilmon_common::session::messages::CheckNow;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_server::AgentService;
-use vigilmon_runtime::clock::{Clock, SharedClock, SystemClock};
+use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use crate::api::Gateway;
@@ -156,35 +156,6 @@ impl Scene {
             self.tasks.shut_down(PATIENCE).await,
             "everything ends when told to"
         );
-    }
-}
-
-/// The system's clock, which a test puts forward.
-pub(super) struct FastClock {
-    system: SharedClock,
-    ahead: Mutex<Duration>,
-}
-
-impl FastClock {
-    pub(super) fn start() -> Arc<Self> {
-        Arc::new(Self {
-            system: SystemClock::shared(),
-            ahead: Mutex::default(),
-        })
-    }
-
-    pub(super) fn skip(&self, span: Duration) {
-        *self.ahead.lock().unwrap() += span;
-    }
-}
-
-impl Clock for FastClock {
-    fn now(&self) -> Time {
-        self.system.now() + *self.ahead.lock().unwrap()
-    }
-
-    fn monotonic(&self) -> Duration {
-        self.system.monotonic() + *self.ahead.lock().unwrap()
     }
 }
 

@@ -10,8 +10,9 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::{FakeAgent, FastClock, PATIENCE, Scene};
+use super::scene::{FakeAgent, PATIENCE, Scene};
 use super::{api, create, get};
+use crate::fast_clock::FastClock;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

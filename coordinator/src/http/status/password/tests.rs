@@ -7,6 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use vigilmon_common::sign_in::throttle::FAILURES_MAX;
 use vigilmon_common::status_page::{Language, PasswordHash, StatusPage, StatusPageDraft};
+use vigilmon_common::uptime::DAY;
 
 use super::Texts;
 use crate::engine::Actor;
@@ -246,6 +247,22 @@ async fn a_session_is_scoped_to_its_page() {
     assert_eq!(get(&scene, "acme", &session).await.status, 200);
     assert_eq!(get(&scene, "acme2", &session).await.status, 401);
     assert_eq!(get(&scene, "acme2", &renamed).await.status, 401);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_expires_after_30_days_even_if_it_is_used() {
+    let scene = start().await;
+    let signed_in = submit(&scene, "acme", FORM).await;
+    let attributes = signed_in.header("set-cookie").unwrap();
+    assert!(attributes.ends_with("; max-age=2592000"), "{attributes}");
+    for (days, expected) in [(29, 200), (1, 401)] {
+        scene.clock.skip(DAY * days);
+        let answer = get(&scene, "acme", &cookie(&signed_in)).await;
+        assert_eq!(answer.status, expected);
+    }
+    let renewed = cookie(&submit(&scene, "acme", FORM).await);
+    assert_eq!(get(&scene, "acme", &renewed).await.status, 200);
     scene.stop().await;
 }
 
