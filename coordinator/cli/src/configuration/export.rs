@@ -133,10 +133,11 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
             (count.to_string() != default).then_some(Document::Number(*count))
         }
         ValueType::Truth(field) => (field.get)(message)?.then_some(Document::Truth(true)),
-        ValueType::Texts(field)
-        | ValueType::Names(field)
-        | ValueType::Regions(field)
-        | ValueType::Events(field) => list((field.get)(message)?),
+        // An empty name only marks a list as cleared.
+        ValueType::Names(field) => list((field.get)(message)?.iter().filter(|it| !it.is_empty())),
+        ValueType::Texts(field) | ValueType::Regions(field) | ValueType::Events(field) => {
+            list((field.get)(message)?)
+        }
         ValueType::Labels(field) => {
             let labels = (field.get)(message)?.iter();
             let mut labels: Vec<_> = labels
