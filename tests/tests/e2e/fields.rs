@@ -246,7 +246,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "silence remove one",
         "maintenance remove two",
         "status-page add acme --title Acme --monitors site,job",
-        "status-page edit acme --language de",
+        "status-page edit acme --language de --subscriptions on",
         "status-page list",
         "status-page post acme --status resolved --text well",
         "status-page show acme",
@@ -338,6 +338,13 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     let agents = run(&["agent", "list"]);
     run(&["agent", "show", &id(&agents[0])]);
     run(&["agent", "revoke", &id(&agents[0])]);
+
+    let reader = "reader@example.com";
+    Visitor::new(&scene.up)
+        .post("/status/acme/subscribe", &[("email", reader)])
+        .expect(200);
+    run(&["status-page", "subscribers", "acme"]);
+    run(&["status-page", "subscribers", "acme", "--remove", reader]);
 
     let wanted = file("wanted.yaml");
     let yaml = format!("monitors:\n  - {{name: applied, http: {{url: \"{url}\"}}}}\n");
