@@ -66,11 +66,17 @@ impl Schedule {
 /// A cron expression of five fields and the time zone in which it is meant.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cron {
-    expression: Box<str>,
-    time_zone: Box<str>,
-    /// Boxed, so that a heartbeat with a period does not pay for their size.
+    /// Boxed, like `fields`, so that a heartbeat with a period does not pay for its size.
+    source: Box<Source>,
     fields: Box<Fields>,
     zone: TimeZone,
+}
+
+/// The text of a [`Cron`].
+#[derive(Clone, Debug, Eq, PartialEq)]
+struct Source {
+    expression: Box<str>,
+    time_zone: Box<str>,
 }
 
 /// A ping that a cron schedule expects.
@@ -123,8 +129,10 @@ impl Cron {
                 spelling: explained.spelling.map(Box::new),
             })?;
         Ok(Self {
-            expression: expression.into(),
-            time_zone: zone.iana_name().unwrap_or(time_zone).into(),
+            source: Box::new(Source {
+                expression: expression.into(),
+                time_zone: zone.iana_name().unwrap_or(time_zone).into(),
+            }),
             fields: Box::new(fields),
             zone,
         })
@@ -133,13 +141,13 @@ impl Cron {
     /// The five fields.
     #[must_use]
     pub fn expression(&self) -> &str {
-        &self.expression
+        &self.source.expression
     }
 
     /// The name of the time zone.
     #[must_use]
     pub fn time_zone(&self) -> &str {
-        &self.time_zone
+        &self.source.time_zone
     }
 
     pub(crate) const fn zone(&self) -> &TimeZone {
@@ -242,7 +250,7 @@ impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Every(every) => write!(f, "every {}", duration::format(*every)),
-            Self::Cron(cron) => write!(f, "{} {}", cron.expression, cron.time_zone),
+            Self::Cron(cron) => write!(f, "{} {}", cron.expression(), cron.time_zone()),
         }
     }
 }

@@ -127,5 +127,5 @@ fn a_slug_is_what_a_url_can_say() {
 #[test]
 fn a_hundred_thousand_of_them_fit_in_little_memory() {
     let size = std::mem::size_of::<HeartbeatState>();
-    assert!(size <= 1_048, "{size} bytes");
+    assert!(size <= 1_024, "{size} bytes");
 }
