@@ -4,6 +4,7 @@
 
 use std::fmt::Write as _;
 use std::fs;
+use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use vigilmon_tests::receiver::{self, Receiver};
@@ -14,6 +15,9 @@ use vigilmon_tests::wait;
 use crate::given;
 
 const DEPENDENTS: u64 = 1_000;
+/// Agents limit the concurrent checks of one host. On the dependents' address, the parent's checks
+/// would wait in their queue, which the single monitor's never do.
+const PARENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const HOOK: &str = "hook";
 /// Each parent fails once, because repeated outages would count as flapping.
 const RUNS: usize = 5;
@@ -57,7 +61,7 @@ fn median(outages: &[Outage], time: fn(&Outage) -> Duration) -> Duration {
 
 fn measure(dependents: usize) -> Outage {
     let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
-    let (parent, others) = (Target::start(), Target::start());
+    let (parent, others) = (Target::start_at(PARENT_ADDRESS), Target::start());
     let (cli, hook) = (up.cli(), receiver.url(HOOK));
     let secret = receiver::SECRET;
     cli.ok(&[
