@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::id::{ChannelId, MonitorId};
 use crate::time::Time;
 
-/// How dependencies affect the notifications of an incident. Empty for a monitor without any.
+/// How dependencies affect the notifications of an incident. Usually empty for a monitor without any.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Dependencies {
     /// How many monitors and heartbeats depend on the incident's subject, directly or not.
@@ -17,6 +17,9 @@ pub struct Dependencies {
     pub confirmation: Option<Confirmation>,
     /// At most one for each ancestor, root causes first.
     pub holds: Vec<Hold>,
+    /// The channels whose notification of this incident was skipped or could not be delivered. The
+    /// incident does not hold them for its dependents.
+    pub undelivered: BTreeSet<ChannelId>,
 }
 
 /// A wait for the confirmation checks of the ancestors.

@@ -18,7 +18,7 @@ use crate::decide::Constants;
 use crate::id::{ChannelId, MonitorId};
 use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
 use crate::notify::matching::StepPick;
-use crate::notify::row::{Purpose, Row};
+use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::silenced::later;
 use crate::time::Time;
 
@@ -278,6 +278,25 @@ pub fn affects_held_rows(incident: &Incident, record: &Dependencies) -> bool {
         let before = holder(incident, row.channel, kind);
         before.is_some() && before != holder_in(record, row.channel, kind)
     })
+}
+
+/// Records that a row was skipped or given up. Returns the incident's new record if the row was its
+/// channel's notification of the current scope.
+#[must_use]
+pub fn undelivered(incident: &Incident, row: &Row) -> Option<Dependencies> {
+    let is_opening = match row.purpose {
+        Purpose::Notice | Purpose::Held | Purpose::Step => {
+            row.subject == RowSubject::Incident(incident.id)
+                && incident.last_scoped().is_some_and(|it| it.seq == row.seq)
+        }
+        Purpose::Fallback(_) | Purpose::Reminder(_) => false,
+    };
+    // The other recipients of an email may have received it.
+    if !is_opening || row.recipients.only.is_some() {
+        return None;
+    }
+    let mut record = incident.scheduled.dependencies.clone();
+    record.undelivered.insert(row.channel).then_some(record)
 }
 
 /// When the last hold ended that delayed an escalation step or the first notification of its route.

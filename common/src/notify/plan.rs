@@ -86,6 +86,10 @@ pub fn plan(
     };
     let mut rows: Vec<Row> = messages.into_iter().filter_map(row).collect();
     for row in &mut rows {
+        if kind.sets_scope() {
+            let undelivered = &mut incident.scheduled.dependencies.undelivered;
+            undelivered.remove(&row.channel);
+        }
         apply_silences(row, incident, kind, routing, now);
         apply_dependencies(row, incident, kind, now);
         if row.is_waiting() && row.event == "incident.opened" {

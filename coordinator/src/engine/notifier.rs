@@ -114,6 +114,28 @@ impl Channels for Handle {
         let _ = self.fleet.send(command).await;
     }
 
+    async fn undelivered(&self, row: &Row) {
+        let RowSubject::Incident(id) = row.subject else {
+            return;
+        };
+        let project = self.context.projects.owner(&Key::Channel(row.channel));
+        let incident = project.incidents.get(id).filter(|it| it.is_open());
+        let Some(Subject::Monitor(facts)) = incident.as_ref().map(|it| &it.subject) else {
+            return;
+        };
+        let row = Box::new(row.clone());
+        // Sending fails only while the engine stops.
+        if facts.is_heartbeat() {
+            let heartbeat = facts.id;
+            let message = HeartbeatMessage::Undelivered { heartbeat, row };
+            let _ = self.heartbeats.mailbox.send(message).await;
+        } else {
+            let monitor = facts.id;
+            let message = ShardMessage::Undelivered { monitor, row };
+            let _ = self.owner(monitor).send(message).await;
+        }
+    }
+
     async fn step_due(&self, row: Row) {
         if matches!(row.subject, RowSubject::Warning(_))
             && let Some(monitor) = warnings::monitor_of(&row)

@@ -14,7 +14,7 @@ use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::reroute::reroute;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{Row, RowState, RowSubject};
-use vigilmon_common::notify::{silenced, warnings};
+use vigilmon_common::notify::{dependencies, silenced, warnings};
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::Warning;
 use vigilmon_runtime::fault;
@@ -235,6 +235,15 @@ impl PendingCommit {
         now: Time,
     ) -> Option<&Incident> {
         let record = self.dependencies.evaluate(context, open?, now)?;
+        let mut incident = open?.clone();
+        incident.scheduled.dependencies = record;
+        Some(self.put(incident))
+    }
+
+    /// Records that a row was skipped or given up. Returns the incident if that has changed it, for
+    /// the state that owns it.
+    pub(super) fn undelivered(&mut self, open: Option<&Incident>, row: &Row) -> Option<&Incident> {
+        let record = dependencies::undelivered(open?, row)?;
         let mut incident = open?.clone();
         incident.scheduled.dependencies = record;
         Some(self.put(incident))

@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
-    Answer, Attempted, Delivery, Effects, Failure, Input, Limits, Report,
+    Answer, Attempted, Change, Delivery, Effects, Failure, Input, Limits, Report,
 };
-use vigilmon_common::notify::row::{Purpose, Row};
+use vigilmon_common::notify::row::{Purpose, Row, RowState};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock, Stopwatch};
 use vigilmon_runtime::random;
@@ -78,6 +78,10 @@ pub trait Channels: Send + Sync {
 
     /// The channel fails, and how; `None`: it works. May be told twice.
     async fn failing(&self, id: ChannelId, how: Option<String>);
+
+    /// A notification was skipped or given up, so its incident must not hold those of dependents on
+    /// that channel. May be called twice.
+    async fn undelivered(&self, _row: &Row) {}
 
     /// A step is due: whoever owns its incident decides on it, stores the row as it then is, and
     /// brings it to the outbox like a new one.
@@ -336,6 +340,12 @@ impl Worker {
         for (input, finished) in clock_set.into_iter().chain(inputs) {
             let mut more = self.machine.on(input, now, &mut ids);
             log.extend(records(&more.changes, finished.as_ref(), now));
+            // Before the commit, because a settled row is not attempted again after a crash.
+            for change in &more.changes {
+                if let Some(row) = undelivered(change, finished.as_ref()) {
+                    channels.undelivered(row).await;
+                }
+            }
             changes.extend(more.changes.drain(..).map(|change| (change.row(), change)));
             effects.then(more);
         }
@@ -412,6 +422,19 @@ impl Worker {
         let named = pending.filter_map(|(id, count)| Some((self.name(id)?, count)));
         self.metrics.set_outbox_pending(named.collect());
     }
+}
+
+/// The row of a change, if it was given up or its attempt sent nothing.
+fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'a Row> {
+    let (Change::Save(row) | Change::Settle(row)) = change else {
+        return None;
+    };
+    let is_undelivered = match row.state {
+        RowState::Dead(_) => true,
+        RowState::Suppressed(_) => finished.is_some_and(|it| it.rows.contains(&row.id)),
+        RowState::Pending | RowState::Sent(_) | RowState::Superseded(_) => false,
+    };
+    is_undelivered.then_some(row)
 }
 
 /// Sends one row, or several of one channel as a digest.

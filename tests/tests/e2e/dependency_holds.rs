@@ -1,5 +1,6 @@
 //! Dependencies with real agents: one alert for the root cause, and no outage without an alert.
 
+use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
@@ -51,6 +52,27 @@ fn only_the_root_cause_is_notified_until_it_stops_holding() {
     scene.cli.ok(&["monitor", "pause", "router"]);
     scene.wait_for("incident.opened", "web");
     assert_eq!(scene.told("shop"), [""; 0]);
+}
+
+#[test]
+fn a_channel_whose_template_skips_the_ancestor_is_not_held() {
+    const FILTERED: &str = "filtered";
+    let scene = Scene::start();
+    let url = scene.receiver.url(FILTERED);
+    let add = ["channel", "add", FILTERED, "--webhook", &url];
+    let template = r#"{% if data.monitor.name != "router" %}{"data": {{ data }}}{% endif %}"#;
+    let options = ["--secret", SECRET, "--template", template];
+    scene.cli.ok(&[&add[..], &options].concat());
+    let target = Target::start();
+    add_hourly(&scene, "router", &target);
+    scene.watch("web", &target.url(), &["--depends-on", "router"]);
+    target.behave(Behaviour::status(503));
+    let receiver = &scene.receiver;
+    receiver.wait_for(FILTERED, "the dependent's alert", SOON, |delivery| {
+        delivery.monitor() == "web"
+    });
+    wait_for_delivery(&scene, "waiting", "held by dependency `router` (outage)");
+    assert_eq!(scene.told("web"), [""; 0]);
 }
 
 #[test]

@@ -49,6 +49,8 @@ impl Outage {
         if recovered_at.is_none() {
             channels.extend(upcoming(incident, routing).filter(is_audible));
         }
+        let undelivered = &incident.scheduled.dependencies.undelivered;
+        channels.retain(|channel| !undelivered.contains(channel));
         // An acknowledgment stops the escalation, and must not start that of every dependent.
         let escalates = incident.status == IncidentStatus::Open || !channels.is_empty();
         let escalation = steps::still_wanted(incident, routing).into_keys();
@@ -56,7 +58,7 @@ impl Outage {
             recovered_at,
             channels,
             escalation: escalation
-                .filter(|to| escalates && is_audible(to))
+                .filter(|to| escalates && is_audible(to) && !undelivered.contains(to))
                 .collect(),
         })
     }

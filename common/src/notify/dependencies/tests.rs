@@ -387,6 +387,30 @@ fn a_silenced_ancestor_covers_its_channels_only_once_the_silence_has_ended() {
 }
 
 #[test]
+fn an_undelivered_channel_is_not_covered_until_it_is_notified_of_a_new_scope() {
+    let routing = routing(&[1, 2], Vec::new());
+    let mut incident = incident(Scope::Global);
+    let notify = |incident: &mut Incident, kind| {
+        step(incident, kind);
+        plan::plan(incident, &[], &routing, START, &mut || 1).remove(0)
+    };
+    let channels = |incident: &Incident| covered(incident, &routing, START).unwrap()[0].clone();
+    let opening = notify(&mut incident, Opened);
+    let acknowledgment = notify(&mut incident, Acknowledged);
+    assert_eq!(undelivered(&incident, &acknowledgment), None);
+    let mut to_one = opening.clone();
+    to_one.recipients.only = Some("ada@example.com".to_owned());
+    assert_eq!(undelivered(&incident, &to_one), None);
+
+    incident.scheduled.dependencies = undelivered(&incident, &opening).unwrap();
+    assert_eq!(channels(&incident), [2]);
+    notify(&mut incident, Narrowed);
+    notify(&mut incident, Widened);
+    assert_eq!(channels(&incident), [1, 2]);
+    assert_eq!(undelivered(&incident, &opening), None);
+}
+
+#[test]
 fn a_notification_counts_the_dependents_if_there_are_any() {
     let mut incident = ancestor_incident(&Routing::default(), &[Opened]);
     let body = |incident: &Incident| Body::of_transition(incident, "").unwrap();

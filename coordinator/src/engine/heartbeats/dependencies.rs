@@ -1,11 +1,20 @@
 //! Keeps the holds of open heartbeat incidents current.
 
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::notify::row::Row;
 
 use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 
 impl Owner {
+    pub(super) fn undelivered(&mut self, id: MonitorId, row: &Row, out: &mut PendingCommit) {
+        if let Some(kept) = self.kept.get_mut(&id)
+            && let Some(changed) = out.undelivered(kept.state.incident(), row)
+        {
+            kept.state.complete(changed);
+        }
+    }
+
     pub(super) fn update_dependencies(&mut self, out: &mut PendingCommit) {
         // Heartbeats cannot be verified.
         drop(self.dependents.take_requests());

@@ -77,6 +77,13 @@ pub(crate) enum HeartbeatMessage {
         /// The step as it waits in the outbox.
         row: Box<Row>,
     },
+    /// A notification of a heartbeat's incident was skipped or given up.
+    Undelivered {
+        /// The heartbeat.
+        heartbeat: MonitorId,
+        /// The settled notification.
+        row: Box<Row>,
+    },
     /// All heartbeats are to be stored as they stand, for a backup: pings are not part of one.
     Checkpoint {
         /// Answered when that is done: up to when pings are in it.

@@ -223,6 +223,9 @@ impl Owner {
             HeartbeatMessage::StepDue { heartbeat, row } => {
                 self.step_due(heartbeat, *row, now, out);
             }
+            HeartbeatMessage::Undelivered { heartbeat, row } => {
+                self.undelivered(heartbeat, &row, out);
+            }
             HeartbeatMessage::Checkpoint { done } => self.checkpoint.wanted.push(done),
             HeartbeatMessage::Views { of, reply } => {
                 let views = views(&self.kept, of, |kept| kept.state.view(now));

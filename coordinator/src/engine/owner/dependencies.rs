@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::decide::Input;
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 
 use super::Owner;
@@ -73,6 +74,14 @@ impl Owner {
         let requests = self.dependents.take_requests();
         for (id, since) in rechecks.map(|id| (id, now)).chain(requests) {
             let _ = self.decide(id, Input::Verify(since), now, out);
+        }
+    }
+
+    pub(super) fn undelivered(&mut self, id: MonitorId, row: &Row, out: &mut PendingCommit) {
+        if let Some(watched) = self.monitors.get_mut(&id)
+            && let Some(changed) = out.undelivered(watched.state.incident(), row)
+        {
+            watched.state.complete(changed);
         }
     }
 

@@ -68,6 +68,7 @@ impl Owner {
             }
             ShardMessage::OperatorAction(action) => self.action(action, now, out),
             ShardMessage::StepDue { monitor, row } => self.step_due(monitor, *row, now, out),
+            ShardMessage::Undelivered { monitor, row } => self.undelivered(monitor, &row, out),
             ShardMessage::Views { of, reply } => {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));

@@ -63,6 +63,13 @@ pub(crate) enum ShardMessage {
         /// The step as it waits in the outbox.
         row: Box<Row>,
     },
+    /// A notification of a monitor's incident was skipped or given up.
+    Undelivered {
+        /// The monitor.
+        monitor: MonitorId,
+        /// The settled notification.
+        row: Box<Row>,
+    },
     /// Somebody wants to see how monitors stand.
     Views {
         /// Which; `None` for all.

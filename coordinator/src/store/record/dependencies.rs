@@ -17,6 +17,7 @@ pub(super) fn to_message(record: &Dependencies) -> Option<pb::IncidentDependenci
         confirming_since_ms: confirmation.map(|it| it.since.as_millis()),
         confirming_name: confirmation.map(|it| it.name.clone()).unwrap_or_default(),
         holds: record.holds.iter().map(hold_message).collect(),
+        undelivered: ids(&record.undelivered),
     })
 }
 
@@ -29,11 +30,11 @@ pub(super) fn from_message(m: pb::IncidentDependencies) -> Result<Dependencies, 
             name: m.confirming_name,
         }),
         holds: m.holds.into_iter().map(hold).collect::<Result<_, _>>()?,
+        undelivered: channels(&m.undelivered)?,
     })
 }
 
 fn hold_message(hold: &Hold) -> pb::DependencyHold {
-    let ids = |ids: &BTreeSet<ChannelId>| ids.iter().map(|it| raw(it.as_bytes())).collect();
     pb::DependencyHold {
         ancestor: raw(hold.ancestor.as_bytes()),
         name: hold.name.clone(),
@@ -63,6 +64,10 @@ fn hold(m: pb::DependencyHold) -> Result<Hold, Invalid> {
             Some(Phase::Released(at)) => HoldPhase::Released(time(at)),
         },
     })
+}
+
+fn ids(channels: &BTreeSet<ChannelId>) -> Vec<Bytes> {
+    channels.iter().map(|it| raw(it.as_bytes())).collect()
 }
 
 fn channels(ids: &[Bytes]) -> Result<BTreeSet<ChannelId>, Invalid> {

@@ -212,6 +212,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             dependencies: Dependencies {
                 dependents: 4,
                 confirmed_seq: 1,
+                undelivered: [channel_id(2)].into(),
                 confirmation: Some(Confirmation {
                     since: DAY_START,
                     name: "db".to_owned(),
