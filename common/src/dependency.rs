@@ -85,6 +85,24 @@ impl Graph {
         reachable(id, |node| self.children(node))
     }
 
+    /// The length of [`Self::dependents`]. It is on the path of every alert, and visits no dependent
+    /// if all of them are direct.
+    #[must_use]
+    pub fn dependent_count(&self, id: MonitorId) -> usize {
+        let Some(children) = self.children.get(&id) else {
+            return 0;
+        };
+        let is_parent = |child| self.children.contains_key(child);
+        let has_indirect = match children.len() < self.children.len() {
+            true => children.iter().any(is_parent),
+            false => self.children.keys().any(|it| children.contains(it)),
+        };
+        match has_indirect {
+            true => self.dependents(id).len(),
+            false => children.len(),
+        }
+    }
+
     /// The root cause of each of `ids` that has an ancestor that is down. A root cause is down while
     /// none of its own ancestors is. Of several, the one behind the earliest parent is chosen.
     pub fn root_causes(

@@ -62,6 +62,11 @@ fn a_diamond_lists_each_relative_once_and_nearest_first() {
     graph.set(id(3), &ids([2, 1]));
     assert_eq!(graph.ancestors(id(3)), ids([2, 1, 0]));
     assert_eq!(graph.dependents(id(0)), ids([1, 2, 3]));
+    let counts = |graph: &Graph| [0, 1, 3].map(|it| graph.dependent_count(id(it)));
+    assert_eq!(counts(&graph), [3, 1, 0]);
+    let mut wide = graph.clone();
+    wide.set(id(4), &ids([0]));
+    assert_eq!(counts(&wide), [4, 1, 0]);
     let causes = |down: &[usize]| {
         let down = ids(down.iter().copied());
         graph.root_causes(ids([0, 3]), &|it| down.contains(&it))

@@ -40,9 +40,9 @@ impl Evaluation {
             incident.scheduled.dependencies = record;
         }
         let project = context.projects.get(facts.project);
-        let dependents = project.directory.read().dependencies().dependents(facts.id);
-        incident.scheduled.dependencies.dependents =
-            u32::try_from(dependents.len()).unwrap_or(u32::MAX);
+        let directory = project.directory.read();
+        let count = directory.dependencies().dependent_count(facts.id);
+        incident.scheduled.dependencies.dependents = u32::try_from(count).unwrap_or(u32::MAX);
     }
 
     /// Has the held rows of an incident evaluated again, because a transition may cancel them.
