@@ -287,12 +287,12 @@ impl Texts {
         format!("{uptime} · {total}")
     }
 
-    /// `99.95% uptime`, with the observed time if that is much less than `days`.
+    /// `99.95% uptime`, with the observed time if much of `days` is neither observed nor maintenance.
     fn observed_uptime(&self, whole: &Uptime, days: u32) -> String {
         let Some(share) = whole.uptime() else {
             return self.no_data.clone();
         };
-        let is_short = whole.observed < DAY * days * 9 / 10;
+        let is_short = whole.observed + whole.maintenance < DAY * days * 9 / 10;
         let text = if is_short {
             &self.uptime_in
         } else {

@@ -52,10 +52,11 @@ impl Uptime {
         Percent::of(self.observed.saturating_sub(self.down), self.observed)
     }
 
-    /// The share of the span that was observed; `None` of an empty span.
+    /// The observed share of the time outside maintenance, or `None` if there was no such time.
     #[must_use]
     pub fn coverage(&self) -> Option<Percent> {
-        Percent::of(self.observed, self.span.length())
+        let expected = self.span.length().saturating_sub(self.maintenance);
+        Percent::of(self.observed, expected)
     }
 }
 

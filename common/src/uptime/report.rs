@@ -147,10 +147,10 @@ impl Totals {
         Percent::of(self.observed.saturating_sub(self.down), self.observed)
     }
 
-    /// The share of the time that was observed. `None` if nothing existed.
+    /// The observed share of the time outside maintenance, or `None` if there was no such time.
     #[must_use]
     pub fn coverage(&self) -> Option<Percent> {
-        Percent::of(self.observed, self.existed)
+        Percent::of(self.observed, self.existed.saturating_sub(self.maintenance))
     }
 }
 
@@ -168,6 +168,20 @@ mod tests {
             down: Duration::from_hours(down),
             maintenance: Duration::ZERO,
             outages: usize::from(down > 0),
+        }
+    }
+
+    #[test]
+    fn maintenance_does_not_lower_coverage() {
+        for (observed, maintenance, expected) in
+            [(8, 2, Some(100.0)), (4, 2, Some(50.0)), (0, 10, None)]
+        {
+            let row = Uptime {
+                maintenance: Duration::from_hours(maintenance),
+                ..row(10, observed, 0)
+            };
+            assert_eq!(row.coverage().map(Percent::as_f64), expected);
+            assert_eq!(Totals::of([&row, &row]).coverage(), row.coverage());
         }
     }
 

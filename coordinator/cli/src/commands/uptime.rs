@@ -21,8 +21,8 @@ use crate::pages;
 /// Report the uptime of monitors and heartbeats
 ///
 /// Downtime is the duration of global incidents. Maintenance windows and time that was not observed
-/// count as neither up nor down. Dates are in UTC unless they include an offset or you specify --tz. A date without a
-/// time means midnight.
+/// count as neither up nor down. Dates are in UTC unless they include an offset or you specify --tz.
+/// A date without a time means midnight.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
     vigilmon uptime\n  \

@@ -35,7 +35,7 @@ impl Figure {
         }
     }
 
-    /// Such as ` (95.83% observed, 1h maintenance)`, or empty if the whole period was observed.
+    /// Such as ` (95.83% observed, 1h maintenance)`, or empty if neither applies.
     pub(super) fn note(&self) -> String {
         let observed = self.observed.map(|share| format!("{share} observed"));
         let maintenance = self
