@@ -19,10 +19,12 @@ impl MaintenanceLog {
                 return None;
             }
             let silence = &revision.window;
+            let mut window = silence.windows_after(now).next()?;
+            window.starts_at = window.starts_at.max(silence.created_at);
             let announcement = Announcement {
                 id: silence.id,
                 text: silence.announcement.clone(),
-                window: silence.windows_after(now).next()?,
+                window,
                 recurrence: match &silence.schedule {
                     Schedule::Once(_) => String::new(),
                     recurring @ Schedule::Repeated { .. } => recurring.to_string(),

@@ -161,6 +161,8 @@ fn neither_a_new_window_nor_an_edit_is_backdated() {
     assert_eq!(project.minutes(at(60)), 10);
     assert_eq!(project.minutes(at(600)), 70);
     assert_eq!(project.upcoming(at(61))[0].starts_at, at(60));
+    let (_, announcement) = &project.log.announcements(&[project.target()], at(61))[0];
+    assert_eq!(announcement.window.starts_at, at(60));
 }
 
 #[test]

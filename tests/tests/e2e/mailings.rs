@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use reqwest::Method;
 use serde_json::{Value, json};
+use vigilmon_common::time::Time;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, json, ok};
 use vigilmon_tests::mail::{HOLD, Mail, MailServer};
@@ -147,7 +148,10 @@ fn each_event_is_sent_once_and_contains_only_public_text() {
     assert!(text.contains("found\n.\nBcc: eve@example.com"), "{text}");
     assert!(!post.html.unwrap().contains("<b>") && !post.headers.contains_key("Bcc"));
 
-    let window = "--monitor private-b --at 2099-01-02T03:00 --for 1h --tz UTC --reason private";
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
+    let later = (Time::EPOCH + now + Duration::from_hours(48)).to_rfc3339();
+    let day = &later[..10];
+    let window = format!("--monitor private-b --at {day}T03:00 --for 1h --tz UTC --reason private");
     ok(
         &acme.cli,
         &format!("maintenance add private-silent {window}"),
@@ -155,7 +159,8 @@ fn each_event_is_sent_once_and_contains_only_public_text() {
     let announced = format!("maintenance add private-window {window} --announce Upgrade");
     ok(&acme.cli, &announced);
     let text = acme.received(1, 2).text.unwrap();
-    for part in ["2099-01-02 03:00", "2099-01-02 04:00 UTC", "Affected: Shop"] {
+    let period = format!("{day} 03:00 to {day} 04:00 UTC");
+    for part in [period.as_str(), "Affected: Shop"] {
         assert!(text.contains(part), "{text}");
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::outages::{self, EntryStatus, TrackedOutage};
 use super::{Announcement, Event, WindowChange};
+use crate::maintenance::LISTED_AHEAD;
 use crate::silence::Window;
 use crate::status_page::Post;
 use crate::time::Time;
@@ -73,6 +74,8 @@ impl Tracker {
         for (created_at, new) in current.iter().filter(|(_, it)| !it.text.is_empty()) {
             let change = match known.iter().find(|old| old.id == new.id) {
                 Some(old) => differs(old, new, now).then_some(WindowChange::Updated),
+                // The page does not list it yet.
+                None if new.window.starts_at > now + LISTED_AHEAD => continue,
                 None if !self.is_reviewed && *created_at < self.enabled_at => None,
                 None => Some(WindowChange::Scheduled),
             };

@@ -228,6 +228,17 @@ fn a_window_is_announced_again_only_if_it_changes_or_is_canceled() {
 }
 
 #[test]
+fn a_window_is_announced_once_the_page_lists_it() {
+    let week = 7 * 24 * 3600;
+    let mut page = Page::new(1, 0);
+    page.window("A", week + 50, week + 60, "").pass(10);
+    page.windows.clear();
+    page.pass(10).window("B", week + 50, week + 60, "").pass(40);
+    page.window("B", 2 * week, 2 * week + 10, "").pass(10);
+    assert_eq!(page.jobs(), ["50: Scheduled B", "60: Updated B"]);
+}
+
+#[test]
 fn the_end_of_a_window_is_announced_only_if_it_is_early() {
     for (removed_at, expected) in [(19, &["19: EndedEarly A"][..]), (20, &[][..])] {
         let mut page = Page::new(1, 0);
