@@ -23,6 +23,20 @@ pub(crate) struct SubscriberEmail {
     /// `None` for a confirmation email.
     pub(crate) job: Option<Job>,
     pub(crate) reserved_at: Time,
+    /// Whether the page's project is trusted.
+    pub(crate) is_trusted: bool,
+}
+
+impl SubscriberEmail {
+    /// What the email calls the page. A confirmation goes to any address that is entered, so it must
+    /// not carry free text from an untrusted project.
+    pub(crate) fn title(&self) -> &str {
+        let page = &self.page.page;
+        match self.is_trusted || self.job.is_some() {
+            true => &page.title,
+            false => page.slug.as_str(),
+        }
+    }
 }
 
 /// What became of a [`SubscriberEmail`].

@@ -38,7 +38,7 @@ pub(super) fn message(
     let unsubscribe_url = subscriber.unsubscribe_url(page, public_url);
     let layout = Layout {
         lang: page.language.as_str(),
-        title: &page.title,
+        title: email.title(),
         accent: page
             .accent
             .map_or_else(|| ACCENT_DEFAULT.to_owned(), |accent| accent.to_string()),

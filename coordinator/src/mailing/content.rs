@@ -35,7 +35,7 @@ impl Content {
     pub(super) fn of(email: &SubscriberEmail, public_url: &str) -> Self {
         let page = &email.page.page;
         let texts = Texts::of(page.language);
-        let titled = |text: &str| text.replace("{title}", &page.title);
+        let titled = |text: &str| text.replace("{title}", email.title());
         let Some(job) = &email.job else {
             let subject = titled(&texts.email_confirm_subject);
             return Self {

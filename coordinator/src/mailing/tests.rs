@@ -38,6 +38,7 @@ fn post_email(title: &str, text: &str) -> SubscriberEmail {
             event: Event::Post(1),
         }),
         reserved_at: Time::EPOCH,
+        is_trusted: false,
     }
 }
 
@@ -71,6 +72,17 @@ fn a_title_or_a_post_cannot_inject_headers_or_html() {
     let (_, html) = body.split_once("text/html").unwrap();
     assert!(html.contains("script"), "{html}");
     assert!(!html.contains("<script") && !html.contains("<i>"), "{html}");
+}
+
+#[test]
+fn an_untrusted_project_cannot_send_its_title_to_an_unconfirmed_address() {
+    let mut email = post_email("Prizes", "Fixed");
+    let has_title = |it: &SubscriberEmail| wire_format(it, "https://example.com").contains("Prizes");
+    assert!(has_title(&email));
+    email.job = None;
+    assert!(!has_title(&email));
+    email.is_trusted = true;
+    assert!(has_title(&email));
 }
 
 #[test]

@@ -136,6 +136,7 @@ impl ProjectFleet<'_> {
             subscriber,
             job,
             reserved_at: now,
+            is_trusted: self.project.settings().trusted,
         }))
     }
 
