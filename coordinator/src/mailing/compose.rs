@@ -44,7 +44,7 @@ pub(super) fn message(
             .map_or_else(|| ACCENT_DEFAULT.to_owned(), |accent| accent.to_string()),
         content: &content,
         page_url: &page.url(public_url),
-        unsubscribe: &Texts::of(page.language).email_unsubscribe,
+        unsubscribe: &Texts::of(page.language).unsubscribe_button,
         unsubscribe_url: &unsubscribe_url,
     };
     let (text, html) = (unwrapped(layout.text()), unwrapped(layout.render()?));

@@ -42,7 +42,7 @@ impl Content {
                 heading: subject.clone(),
                 subject,
                 paragraphs: vec![texts.email_confirm_text.clone()],
-                action: &texts.email_confirm_action,
+                action: &texts.confirm_button,
                 action_url: email.subscriber.confirm_url(page, public_url),
                 footer: texts.email_confirm_footer.clone(),
             };
@@ -106,7 +106,7 @@ fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &T
             false => &texts.email_outages_started,
         };
         update.heading.clone_from(heading);
-        update.detail = Some(names.join(", "));
+        update.detail = Some(names.join(&texts.list_separator));
     }
     update
 }

@@ -77,7 +77,8 @@ fn a_title_or_a_post_cannot_inject_headers_or_html() {
 #[test]
 fn an_untrusted_project_cannot_send_its_title_to_an_unconfirmed_address() {
     let mut email = post_email("Prizes", "Fixed");
-    let has_title = |it: &SubscriberEmail| wire_format(it, "https://example.com").contains("Prizes");
+    let has_title =
+        |it: &SubscriberEmail| wire_format(it, "https://example.com").contains("Prizes");
     assert!(has_title(&email));
     email.job = None;
     assert!(!has_title(&email));
