@@ -33,6 +33,8 @@ pub struct StatusPageDraft {
     pub title: String,
     /// What it shows: `[GROUP/]NAME[=PUBLIC NAME]`, each a monitor or heartbeat by name or id.
     pub monitors: Vec<String>,
+    /// Whether `monitors` may be empty, because the stored page has already lost all its entries.
+    pub may_be_empty: bool,
     /// A picture as a `data:` URL.
     pub logo: String,
     /// The colour behind the title.
@@ -160,7 +162,7 @@ impl StatusPageDraft {
     fn entries(&self, known: &Known<'_>, problems: &mut Problems) -> Vec<PageEntry> {
         let texts = self.monitors.iter().map(|text| text.trim());
         let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
-        if texts.is_empty() {
+        if texts.is_empty() && !self.may_be_empty {
             let remedy = "specify at least one monitor or heartbeat";
             problems.add("monitors", "the page has no entries", remedy);
         }

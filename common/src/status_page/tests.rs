@@ -20,6 +20,16 @@ fn check(draft: &StatusPageDraft) -> Result<StatusPage, String> {
     draft.check(&known).map_err(|problems| problems.to_string())
 }
 
+#[test]
+fn a_page_that_lost_its_entries_can_be_edited() {
+    let emptied = StatusPageDraft {
+        monitors: Vec::new(),
+        may_be_empty: true,
+        ..draft()
+    };
+    assert!(check(&emptied).unwrap().entries.is_empty());
+}
+
 fn draft() -> StatusPageDraft {
     StatusPageDraft {
         slug: "acme".to_owned(),

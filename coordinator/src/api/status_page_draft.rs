@@ -74,6 +74,7 @@ impl SubmittedPage {
         };
         let draft = draft_from_wire(self.wire, problems);
         StatusPageDraft {
+            may_be_empty: stored.is_some_and(|page| page.entries.is_empty()),
             subscriptions,
             notify_after: draft.notify_after.or(stored.map(|page| page.notify_after)),
             password,

@@ -75,6 +75,7 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
         slug: wire.name,
         title: wire.title,
         monitors: wire.monitors,
+        may_be_empty: false,
         logo: wire.logo,
         accent: wire.accent,
         language: language.to_owned(),

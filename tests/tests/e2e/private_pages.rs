@@ -106,7 +106,8 @@ fn a_session_survives_edits_and_a_restart_until_the_password_changes() {
         );
     }
 
-    cli.ok(&["status-page", "edit", "acme", "--password", ""]);
+    let edited = cli.run(&["status-page", "edit", "acme", "--password", ""]);
+    assert!(edited.err.contains("now public"), "{}", edited.err);
     assert!(is_public(&up));
 }
 

@@ -191,7 +191,8 @@ async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
 
 /// Reports the removal of a member, a user or a subscriber.
 pub(super) fn removed(email: &str, format: Format) -> u8 {
-    let email = email.trim().to_lowercase();
+    // The stored form, as lists print it.
+    let email = Email::parse(email).map_or_else(|_| email.to_owned(), |email| email.to_string());
     let value = json!({ "email": email, "removed": true });
     done(format, &format!("removed {email}"), &value)
 }

@@ -199,6 +199,9 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     let text = format!("saved {}: {}", saved.name, saved.url);
     done(format, &text, &show::to_json(&saved));
     notes.print();
+    if args.flags.has("password") && saved.password().is_empty() {
+        output::note("the page is now public: anyone with its URL can view it");
+    }
     if args.rename.is_some() {
         output::note("warning: links, feeds and badges that use the previous name no longer work");
     }

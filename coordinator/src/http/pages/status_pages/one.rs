@@ -144,6 +144,10 @@ fn snippets(url: &str, page: &StatusPage) -> Vec<Snippet> {
         text: format!("externalDocs:\n  description: Status\n  url: {url}\n"),
     };
     let (title, text) = match badge {
+        _ if page.password.is_some() => (
+            "A link. Badges of a private page require its password, so they cannot be embedded",
+            format!("[Status]({url})\n"),
+        ),
         Some(badge) => (
             "A badge with the status of the first entry",
             format!("[![Status]({badge})]({url})\n"),
