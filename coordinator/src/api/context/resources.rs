@@ -35,6 +35,7 @@ impl Resources<'_> {
         pub(crate) fn heartbeat_by_id(id: MonitorId) -> Option<&Arc<Heartbeat>>;
         pub(crate) fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;
         pub(crate) fn watched_name(id: MonitorId) -> Option<Name>;
+        pub(crate) fn find_watched(reference: &str) -> Option<(MonitorId, Name)>;
         pub(crate) fn names_of(ids: &[MonitorId]) -> Vec<String>;
         pub(crate) fn dependencies() -> &Arc<Graph>;
         pub(crate) fn missing_monitors(matcher: &[Name]) -> Vec<String>;

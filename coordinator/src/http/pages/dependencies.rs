@@ -76,6 +76,11 @@ pub(super) struct RelatedOutages {
 }
 
 impl RelatedOutages {
+    /// Whether an ancestor still holds notifications of the incident.
+    pub(super) fn is_holding(&self) -> bool {
+        self.ancestors.iter().any(|ancestor| ancestor.holding)
+    }
+
     pub(super) async fn of(ctx: &Viewer, incident: &Incident) -> api::Result<Self> {
         let ancestors = down_ancestors(ctx, incident).await?;
         // All of them fail, so none is marked.

@@ -229,6 +229,16 @@ impl Lists {
         }
     }
 
+    /// Removes the dependents of the edited object, because each would create a cycle as its parent.
+    pub(super) fn without_dependents(mut self, directory: &Resources, id: &str) -> Self {
+        if let Some((id, _)) = directory.find_watched(id) {
+            let dependents = directory.names_of(&directory.dependencies().dependents(id));
+            let dependents: BTreeSet<String> = dependents.into_iter().collect();
+            self.watched.retain(|name| !dependents.contains(name));
+        }
+        self
+    }
+
     /// A text with the names of channels in place of their ids.
     fn named(&self, text: &str) -> String {
         let channels = self.channels.iter();

@@ -132,7 +132,12 @@ pub(super) struct Asking<'a, M: 'static> {
 
 impl<M: Default + 'static> Asking<'_, M> {
     fn lists(&self) -> Lists {
-        Lists::of(&self.ctx.resources(), self.form.layout)
+        let directory = self.ctx.resources();
+        let lists = Lists::of(&directory, self.form.layout);
+        match &self.about {
+            About::New { .. } => lists,
+            About::Edited(stored) => lists.without_dependents(&directory, &stored.id),
+        }
     }
 
     pub(super) fn filled(&self, stored: &Stored<M>) -> Given {
