@@ -152,12 +152,16 @@ impl Report {
             ),
             (
                 has_results && self.is_shortened,
-                "The period is shorter than requested: it starts at the first stored result.",
+                "The period starts at the first stored result.",
             ),
             (
                 true,
                 "Detection delays are upper bounds, because confirmation checks that never ran \
                  cannot be replayed.",
+            ),
+            (
+                has_results,
+                "Notification counts ignore silences, maintenance windows and dependencies.",
             ),
             (
                 has_results && self.proposed.failures > self.current.failures,

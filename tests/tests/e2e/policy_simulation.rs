@@ -29,7 +29,9 @@ fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_i
         "still open",
         "No difference",
         "upper bounds",
-        "shorter than requested",
+        "first stored result",
+        "ignore silences",
+        "Hint: ",
     ] {
         assert!(text.contains(expected), "{text}");
     }

@@ -58,7 +58,14 @@ pub(crate) async fn run(
     let report = client.results().simulate_policy(request).await?;
     let report = report.into_inner();
     match format {
-        Format::Table => print(&report),
+        Format::Table => {
+            print(&report);
+            if args.policy.is_empty() {
+                let hint = "To compare a different policy, specify --quorum, --failures, \
+                            --successes or --regional-after.";
+                output::lines(&format::wrapped("Hint: ", hint));
+            }
+        }
         Format::Json | Format::Yaml => output::data(format, &report_json(&report)),
     }
     Ok(exit::DONE)

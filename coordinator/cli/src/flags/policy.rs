@@ -12,6 +12,12 @@ use crate::failure::Failure;
 pub(crate) struct PolicyFlags(Flags<v1::MonitorSpec>);
 
 impl PolicyFlags {
+    /// Whether no setting is specified.
+    pub(crate) fn is_empty(&self) -> bool {
+        let parsed = self.0.read(v1::MonitorSpec::default(), EmptyText::Clears);
+        parsed.mask.is_empty()
+    }
+
     /// A request that proposes the specified settings.
     pub(crate) fn request(&self) -> Result<v1::SimulatePolicyRequest, Failure> {
         let parsed = self.0.read(v1::MonitorSpec::default(), EmptyText::Clears);
