@@ -91,6 +91,8 @@ pub enum Object {
     /// A route.
     Route,
     Silence,
+    /// A maintenance window.
+    Maintenance,
     /// A status page.
     StatusPage,
     /// A post on a status page.
@@ -127,6 +129,7 @@ impl Object {
             Self::Delivery => "delivery",
             Self::Route => "route",
             Self::Silence => "silence",
+            Self::Maintenance => "maintenance window",
             Self::StatusPage => "status page",
             Self::Post => "post",
             Self::Subscriber => "subscriber",

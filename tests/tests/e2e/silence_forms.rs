@@ -125,6 +125,7 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
     visitor
         .post("/new/maintenance", &duplicate)
         .expect(422)
+        .shows("maintenance window")
         .shows("already exists");
     visitor.post(&end_path(&all[0]), &[]).expect(303);
     assert_eq!(silences(&up).len(), 2);

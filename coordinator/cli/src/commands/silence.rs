@@ -1,5 +1,6 @@
 //! `vigilmon silence …` and `vigilmon maintenance …`
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -7,9 +8,10 @@ use serde_json::Value;
 use tonic::Code;
 use vigilmon_common::duration;
 use vigilmon_common::monitor::Severity;
+use vigilmon_common::status_page::EntryParts;
 use vigilmon_proto::{convert, v1};
 
-use super::done;
+use super::{done, status_page};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{self, non_empty};
@@ -18,6 +20,9 @@ use crate::output::{self, Format};
 
 mod show;
 mod zone;
+
+/// The most status page entries that are queried to find out whether a page shows a window.
+const ENTRY_QUERIES_MAX: usize = 100;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SilenceCommand {
@@ -228,7 +233,8 @@ async fn add(
     let made = client
         .silences()
         .create_silence(request)
-        .await?
+        .await
+        .map_err(creation_failure)?
         .into_inner();
     match format {
         Format::Table => output::lines(&show::lines(&made, usize::MAX)),
@@ -238,8 +244,42 @@ async fn add(
         output::note(
             "warning: no existing monitor or heartbeat matches; check --label and --severity",
         );
+    } else if !made.announce.is_empty() && is_on_no_page(&made, client).await {
+        output::note(
+            "warning: no status page lists a matching monitor, so --announce has no effect",
+        );
     }
     Ok(exit::DONE)
+}
+
+fn creation_failure(status: tonic::Status) -> Failure {
+    let exists = status.code() == Code::AlreadyExists;
+    let mut failure = Failure::from(status);
+    if exists {
+        "to change or extend it, use `vigilmon apply`, or add a window with another name"
+            .clone_into(&mut failure.hint);
+    }
+    failure
+}
+
+/// Whether a window certainly matches no status page entry. The window is already saved, so a failed
+/// query is not an error.
+async fn is_on_no_page(window: &v1::Silence, client: &Client) -> bool {
+    let Ok(pages) = status_page::all(client).await else {
+        return false;
+    };
+    let entries = pages.iter().flat_map(|page| &page.monitors);
+    let names: BTreeSet<&str> = entries.map(|entry| EntryParts::of(entry).name).collect();
+    if names.len() > ENTRY_QUERIES_MAX {
+        return false;
+    }
+    for name in names {
+        let matching = list(name, false, client).await;
+        if !matching.is_ok_and(|all| all.iter().all(|one| one.id != window.id)) {
+            return false;
+        }
+    }
+    true
 }
 
 async fn list(
@@ -280,9 +320,15 @@ async fn remove(name: &str, client: &Client, format: Format) -> Result<u8, Failu
         .delete_silence(request)
         .await?
         .into_inner();
+    // The coordinator keeps no record of a silence that never started.
+    let kept = list("", true, client).await;
+    let verb = match kept.is_ok_and(|all| all.iter().all(|one| one.id != ended.id)) {
+        true => "canceled",
+        false => "ended",
+    };
     Ok(done(
         format,
-        &format!("ended {}", show::title(&ended)),
+        &format!("{verb} {}", show::title(&ended)),
         &show::to_json(&ended),
     ))
 }

@@ -225,7 +225,7 @@ async fn get(name: &str, client: &Client) -> Result<v1::StatusPage, Failure> {
     Ok(page.into_inner())
 }
 
-async fn all(client: &Client) -> Result<Vec<v1::StatusPage>, Failure> {
+pub(super) async fn all(client: &Client) -> Result<Vec<v1::StatusPage>, Failure> {
     pages::all(async |page_token| {
         let request = v1::ListStatusPagesRequest {
             project: client.project.clone(),

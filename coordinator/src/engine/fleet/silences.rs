@@ -22,9 +22,12 @@ impl ProjectFleet<'_> {
         let mut silence = draft.check(&*self.directory.read(), id, &by.name, now)?;
         silence.project = self.project.id;
         let all = self.directory.read().silences().to_vec();
-        if find(&all, &silence.name(), now).is_some() {
+        if let Some(place) = find(&all, &silence.name(), now) {
             return Err(CommandError::Exists {
-                object: Object::Silence,
+                object: match all[place].maintenance {
+                    Some(_) => Object::Maintenance,
+                    None => Object::Silence,
+                },
                 name: silence.name(),
             }
             .into());
