@@ -81,6 +81,7 @@ pub(crate) struct Texts {
     outages: String,
     pub(crate) not_over: String,
     more: String,
+    pub(crate) colon: String,
     pub(crate) past: String,
     pub(crate) feed: String,
     pub(crate) as_of: String,

@@ -11,7 +11,7 @@ use vigilmon_common::decide::{self, Status};
 use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::{LogChange, MaintenanceLog, PublicWindow, Target};
-use vigilmon_common::status_page::mailing::Announcement;
+use vigilmon_common::status_page::mailing::{Announcement, Event};
 use vigilmon_common::status_page::{PageEntry, PublicStatus, Standing, StatusPage};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Spans};
@@ -125,6 +125,21 @@ impl ProjectState {
         let (directory, log) = (self.directory.read(), self.maintenance.read());
         let entries: Vec<_> = of.iter().filter_map(|id| target(&directory, *id)).collect();
         log.announcements(&entries, now)
+    }
+
+    /// Makes the durations in a resolution exclude maintenance, as those on the page do. A resolution
+    /// does not show the start of an outage, so the start is moved.
+    pub(super) fn exclude_maintenance(&self, event: &mut Event, now: Time) {
+        let Event::OutagesEnded(outages) = event else {
+            return;
+        };
+        let earliest = outages.iter().map(|it| it.since).fold(now, Time::min);
+        self.with_maintenance(earliest, now, |maintenance| {
+            for outage in outages {
+                let (from, to) = (outage.since, outage.ended_at.unwrap_or(now));
+                outage.since = from + maintenance(outage.watched).covered(Span { from, to });
+            }
+        });
     }
 
     /// The page's windows that ended after `since`.

@@ -70,6 +70,11 @@ impl ProjectFleet<'_> {
         };
         let mut mailings = Mailings::clone(&former);
         let dropped = mailings.review(&observation, &progress, now);
+        for job in &mut mailings.jobs {
+            if job.number > former.last_job {
+                self.project.exclude_maintenance(&mut job.event, now);
+            }
+        }
         let is_failing =
             |it: &EntryStatus| matches!(it.status, PublicStatus::Down | PublicStatus::Maintenance);
         let is_idle = mailings.tracker.outages.is_empty() && !entries.iter().any(is_failing);

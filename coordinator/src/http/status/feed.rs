@@ -1,6 +1,7 @@
 //! The feed of a page, and what it says to machines.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use askama::Template;
 use serde::Serialize;
@@ -8,7 +9,7 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::Post;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Percent, Span};
+use vigilmon_common::uptime::{OutagePeriod, Percent, Span};
 
 use super::document::Document;
 use super::view::{Entry, View};
@@ -133,7 +134,7 @@ fn of_post(post: &Post, texts: &Texts, page: StatusPageId) -> Item {
     Item {
         at: post.at,
         id: id(page, &format!("post {}", post.number)),
-        title: format!("{}: {first}", texts.post(post.status)),
+        title: format!("{}{}{first}", texts.post(post.status), texts.colon),
         text: post.text.clone(),
     }
 }
@@ -143,7 +144,8 @@ fn of_post(post: &Post, texts: &Texts, page: StatusPageId) -> Item {
 fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     let periods = &entry.daily.periods;
     let mut items = Vec::new();
-    for period in &periods[periods.len().saturating_sub(ITEMS_MAX)..] {
+    let skipped = periods.len().saturating_sub(ITEMS_MAX);
+    for (place, period) in periods.iter().enumerate().skip(skipped) {
         let item = |event: &str, at, (title, text)| Item {
             at,
             id: id(
@@ -160,7 +162,7 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
             texts.outage_started(&entry.label, &utc(from)),
         ));
         if let Some(to) = period.to {
-            let length = Span { from, to }.length();
+            let length = Span { from, to }.length() + downtime_before(period, &periods[..place]);
             let update = match period.is_interrupted {
                 true => texts.outage_interrupted(&entry.label, &utc(to), length),
                 false => texts.outage_ended(&entry.label, &utc(to), length),
@@ -169,6 +171,15 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
         }
     }
     items
+}
+
+/// The length of the earlier parts of an outage that maintenance windows interrupted.
+fn downtime_before(period: &OutagePeriod, earlier: &[OutagePeriod]) -> Duration {
+    let parts = earlier.iter().rev();
+    parts
+        .take_while(|it| it.incident == period.incident && it.is_interrupted)
+        .filter_map(|it| it.to.map(|to| to.since(it.from)))
+        .sum()
 }
 
 #[derive(Serialize)]
