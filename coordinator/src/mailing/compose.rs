@@ -8,7 +8,7 @@ use vigilmon_common::status_page::{Text, parts};
 
 use super::content::Content;
 use crate::engine::SubscriberEmail;
-use crate::smtp::message::{builder, header, unwrapped};
+use crate::smtp::message::{builder, header, named, unwrapped};
 use crate::texts::Texts;
 
 /// The color of the header and the button on a page without an accent color.
@@ -53,7 +53,7 @@ pub(super) fn message(
     let name = format!("{} {number} {at} {}", page.id, subscriber.number);
     let key = format!("status-{:016x}", identity::h(name.as_bytes()));
     let one_click = "List-Unsubscribe=One-Click";
-    let message = builder(from, &content.subject, at, &key)
+    let message = builder(&named(from, layout.title), &content.subject, at, &key)
         .to(Mailbox::new(None, to.clone()))
         .raw_header(header("List-Unsubscribe", &format!("<{unsubscribe_url}>")))
         .raw_header(header("List-Unsubscribe-Post", one_click))

@@ -57,7 +57,7 @@ impl Content {
             Event::Maintenance(change, window) => of_maintenance(*change, window, page, texts),
         };
         let mut summary = match &update.detail {
-            Some(detail) => format!("{}: {detail}", update.heading),
+            Some(detail) => format!("{}{}{detail}", update.heading, texts.colon),
             None => update.heading.clone(),
         };
         if let Some((end, _)) = summary.char_indices().nth(SUMMARY_MAX) {

@@ -49,6 +49,23 @@ fn wire_format(email: &SubscriberEmail, public_url: &str) -> String {
 }
 
 #[test]
+fn the_sender_is_named_after_the_page() {
+    let message = wire_format(&post_email("Acme", "Fixed"), "https://example.com");
+    assert!(
+        message.contains("From: Acme <vigilmon@example.org>"),
+        "{message}"
+    );
+}
+
+#[test]
+fn a_french_subject_has_a_no_break_space_before_the_colon() {
+    let mut email = post_email("Acme", "Fixed");
+    Arc::get_mut(&mut email.page).unwrap().page.language = Language::French;
+    let subject = super::content::Content::of(&email, "https://example.com").subject;
+    assert!(subject.ends_with("\u{a0}: Fixed"), "{subject}");
+}
+
+#[test]
 fn a_long_unsubscribe_url_is_neither_folded_nor_encoded() {
     let public_url = format!("https://{}.example.com/some/prefix", "a".repeat(60));
     let email = post_email("Acme", "Fixed");
@@ -66,7 +83,7 @@ fn a_title_or_a_post_cannot_inject_headers_or_html() {
     let email = post_email("<i>\r\nBcc: a@b.c", "=?utf-8?q?x?= <script>\nCc: d@e.f");
     let message = wire_format(&email, "https://example.com");
     let (headers, body) = message.split_once("\r\n\r\n").unwrap();
-    for injected in ["\nBcc:", "\nCc:", "=?"] {
+    for injected in ["\nBcc:", "\nCc:", "=?utf-8?q?x"] {
         assert!(!headers.contains(injected), "{headers}");
     }
     let (_, html) = body.split_once("text/html").unwrap();

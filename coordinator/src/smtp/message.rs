@@ -13,12 +13,26 @@ pub(crate) fn builder(from: &Mailbox, subject: &str, date: Time, key: &str) -> M
     let millis = u64::try_from(date.as_millis()).unwrap_or(0);
     Message::builder()
         .from(from.clone())
-        // Email clients would decode an RFC 2047 encoded word in user text.
-        .subject(one_line(subject).replace("=?", "= ?"))
+        .subject(literal(subject))
         .date(SystemTime::UNIX_EPOCH + Duration::from_millis(millis))
         .message_id(Some(format!("<{key}@{}>", from.email.domain())))
         .raw_header(header("Auto-Submitted", "auto-generated"))
         .raw_header(header("X-Auto-Response-Suppress", "All"))
+}
+
+/// The mailbox with another display name, or unchanged if lettre would reject that name.
+pub(crate) fn named(mailbox: &Mailbox, name: &str) -> Mailbox {
+    let named = Mailbox::new(Some(literal(name)), mailbox.email.clone());
+    // lettre parses the header again when it builds the message.
+    match named.to_string().parse::<Mailbox>() {
+        Ok(_) => named,
+        Err(_) => mailbox.clone(),
+    }
+}
+
+/// User text for a header. Email clients would decode an RFC 2047 encoded word in it.
+fn literal(text: &str) -> String {
+    one_line(text).replace("=?", "= ?")
 }
 
 /// A header that is folded only at spaces, and encoded only if it is not ASCII.
