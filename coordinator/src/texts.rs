@@ -82,6 +82,8 @@ pub(crate) struct Texts {
     pub(crate) not_over: String,
     more: String,
     pub(crate) colon: String,
+    pub(crate) current: String,
+    pub(crate) systems: String,
     pub(crate) past: String,
     pub(crate) feed: String,
     pub(crate) as_of: String,

@@ -13,10 +13,7 @@ fn the_form_appears_live_keeps_its_input_during_updates_and_can_be_submitted() {
     let up = Up::start(&Options::coordinator().smtp(&mail));
     let cli = up.cli();
     ok(&cli, "heartbeat add job --every 25h");
-    ok(
-        &cli,
-        "status-page add acme --title Acme --monitors Jobs/job",
-    );
+    ok(&cli, "status-page add acme --title Acme --monitors job");
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));
     ok(&cli, "status-page edit acme --subscriptions on");
