@@ -138,7 +138,7 @@ fn a_heartbeat_is_added_edited_and_pinged(scene: &Scene, browser: &Browser, name
         browser.eval("document.getElementById('every')?.value") == "25h"
     });
     fill(browser, &[("every", "3h")]);
-    browser.press("#edit button");
+    browser.press("#edit button.main");
     wait::until_true("the edit is shown", SOON, || {
         browser.text(".facts").contains("every 3 hours")
     });

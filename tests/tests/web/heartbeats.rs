@@ -20,7 +20,7 @@ pub(crate) fn fill(browser: &Browser, fields: &[(&str, &str)]) {
 /// Fills in the form for a new heartbeat and sends it.
 pub(crate) fn add(browser: &Browser, name: &str, every: &str) {
     fill(browser, &[("name", name), ("every", every)]);
-    browser.press("#new button");
+    browser.press("#new button.main");
 }
 
 /// How far ahead the next ping is expected, in hours.
@@ -172,7 +172,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
         &browser,
         &[("name", "-"), ("every", "2h"), ("grace", "soon")],
     );
-    browser.press("#edit button");
+    browser.press("#edit button.main");
     wait::until_true("what is wrong is said", SOON, || {
         browser
             .text("#grace-wrong")
@@ -182,7 +182,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     let focus = browser.eval("document.activeElement.id");
     assert_eq!(focus, "name", "the first that is wrong is at hand");
     fill(&browser, &[("name", "nightly import"), ("grace", "5m")]);
-    browser.press("#edit button");
+    browser.press("#edit button.main");
     wait::until_true("its page is shown", SOON, || {
         browser.text("h1") == "nightly import"
     });
@@ -207,7 +207,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     // Meanwhile somebody else saves it.
     up.cli()
         .ok(&["heartbeat", "edit", "nightly import", "--every", "3h"]);
-    browser.press("#edit button");
+    browser.press("#edit button.main");
     wait::until_true("it is too late", SOON, || {
         browser
             .text(".too-late")
@@ -218,7 +218,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
         browser.eval("document.getElementById('cron').value"),
         "0 3 * * *"
     );
-    browser.press("#edit button");
+    browser.press("#edit button.main");
     wait::until_true("its page is shown", SOON, || {
         browser
             .text(".facts")
