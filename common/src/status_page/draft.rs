@@ -323,7 +323,11 @@ fn noted<T, E: ToString>(
         .ok()
 }
 
-/// As much of a text as a message repeats.
+/// The start of a rejected value for an error message, with control characters escaped.
 fn cut(text: &str) -> String {
-    text.chars().take(60).collect()
+    let escaped = |c: char| match c.is_control() {
+        true => c.escape_default().to_string(),
+        false => c.to_string(),
+    };
+    text.chars().take(60).map(escaped).collect()
 }

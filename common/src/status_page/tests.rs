@@ -30,6 +30,16 @@ fn a_page_that_lost_its_entries_can_be_edited() {
     assert!(check(&emptied).unwrap().entries.is_empty());
 }
 
+#[test]
+fn a_title_with_a_line_break_is_rejected_and_shown_escaped() {
+    let injected = StatusPageDraft {
+        title: "Café\r\nBcc: reader@example.com".to_owned(),
+        ..draft()
+    };
+    let error = check(&injected).unwrap_err();
+    assert!(error.contains(r"`Café\r\nBcc: reader@"), "{error}");
+}
+
 fn draft() -> StatusPageDraft {
     StatusPageDraft {
         slug: "acme".to_owned(),
