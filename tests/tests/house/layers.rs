@@ -45,6 +45,7 @@ const CORE_MAY_USE: &[&str] = &[
     "serde_json",
     "serde_json_path",
     "sha2",
+    "strsim",
     "thiserror",
     "url",
     "uuid",
