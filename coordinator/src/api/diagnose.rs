@@ -20,12 +20,7 @@ const FINDINGS_MAX: usize = 50;
 pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseResponse> {
     let (now, stores, surroundings) = (ctx.now(), ctx.stores(), ctx.surroundings());
     // A store failure is reported below.
-    let outbox = stores
-        .state
-        .load()
-        .await
-        .map(|state| state.rows)
-        .unwrap_or_default();
+    let outbox = stores.state.rows().await.unwrap_or_default();
     let (configuration, routing) = (ctx.configuration(), ctx.routing());
     let others = ctx.other_projects();
     let mut findings = Vec::new();

@@ -13,8 +13,7 @@ pub(super) struct Outbox(pub(super) Arc<dyn StateStore>);
 impl Outbox {
     /// Every stored row.
     pub(super) async fn load(&self) -> Result<Vec<Row>, StoreError> {
-        let state = self.0.load().await?;
-        Ok(state.rows.into_values().collect())
+        self.0.rows().await
     }
 
     /// Saves all changes and what is to be told of them, or nothing; durable when it returns.

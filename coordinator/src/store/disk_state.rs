@@ -4,11 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
+use vigilmon_common::notify::row::Row;
 use vigilmon_runtime::fault;
 
 use super::error::Cause;
 use super::owner::{Engine, Failure, Owner, Reply};
-use super::record::state::{Write, Writes, is_pending, pending, read};
+use super::record::state::{
+    Write, Writes, is_pending, pending, pending_prefix, read, read_record, row_prefix,
+};
 use super::record::{RECORDS_PER_PACK, Seal};
 use super::{Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError};
 
@@ -20,8 +23,8 @@ pub(super) trait Tree: Send {
     /// Everything, in order.
     fn entries(&self) -> Result<Vec<Entry>, Cause>;
 
-    /// The oldest records that wait for their move to the history.
-    fn pending(&self, limit: usize) -> Result<Vec<Entry>, Cause>;
+    /// The first `limit` entries whose keys start with `prefix`, in order.
+    fn scan(&self, prefix: &[u8], limit: usize) -> Result<Vec<Entry>, Cause>;
 
     /// Bytes on disk.
     fn size(&self) -> Result<u64, Cause>;
@@ -46,6 +49,7 @@ pub struct DiskState {
 
 pub(super) enum Request {
     Load(Reply<Vec<Entry>>),
+    Rows(Reply<Vec<Entry>>),
     /// The writes are taken when they are made.
     Commit(Option<Writes>, Reply<CommitNo>),
     Pending(usize, Reply<Vec<PendingRecord>>),
@@ -105,6 +109,11 @@ impl StateStore for DiskState {
         state.ok_or_else(|| self.owner.failure().note("its records are missing"))
     }
 
+    async fn rows(&self) -> Result<Vec<Row>, StoreError> {
+        let entries = self.owner.ask(Request::Rows).await?;
+        entries.iter().map(|(_, row)| read_record(row)).collect()
+    }
+
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {
         let mut entries = self.owner.ask(Request::Load).await?;
         entries.retain(|(key, _)| !is_pending(key));
@@ -144,6 +153,9 @@ impl Engine for Writer {
             match request {
                 Request::Commit(..) => {}
                 Request::Load(reply) => reply.answer(Ok(self.tree.entries()?)),
+                Request::Rows(reply) => {
+                    reply.answer(Ok(self.tree.scan(&row_prefix(), usize::MAX)?))
+                }
                 Request::Pending(limit, reply) => reply.answer(self.pending(*limit)?),
                 Request::Size(reply) => reply.answer(Ok(self.tree.size()?)),
             }
@@ -153,7 +165,7 @@ impl Engine for Writer {
 
     fn refuse(request: &mut Request, error: StoreError) {
         match request {
-            Request::Load(reply) => reply.answer(Err(error)),
+            Request::Load(reply) | Request::Rows(reply) => reply.answer(Err(error)),
             Request::Commit(_, reply) => reply.answer(Err(error)),
             Request::Pending(_, reply) => reply.answer(Err(error)),
             Request::Size(reply) => reply.answer(Err(error)),
@@ -191,10 +203,11 @@ impl Writer {
     fn pending(&self, limit: usize) -> Result<Result<Vec<PendingRecord>, StoreError>, Cause> {
         // If the oldest entries are packs, a few of them are enough.
         let few = limit.div_ceil(RECORDS_PER_PACK);
-        let entries = self.tree.pending(few)?;
+        let prefix = pending_prefix();
+        let entries = self.tree.scan(&prefix, few)?;
         match read_pending(&entries, limit) {
             Ok(records) if records.len() < limit && entries.len() == few => {
-                Ok(read_pending(&self.tree.pending(limit)?, limit))
+                Ok(read_pending(&self.tree.scan(&prefix, limit)?, limit))
             }
             read => Ok(read),
         }

@@ -28,6 +28,7 @@ use tokio::sync::Mutex;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::notify::row::Row;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
@@ -84,6 +85,14 @@ pub trait StateStore: Send + Sync {
     /// # Errors
     /// The store failed, or holds a record that this version cannot read.
     async fn load(&self) -> Result<State, StoreError>;
+
+    /// The outbox, ordered by ID.
+    ///
+    /// # Errors
+    /// The store failed, or holds a record that this version cannot read.
+    async fn rows(&self) -> Result<Vec<Row>, StoreError> {
+        Ok(self.load().await?.rows.into_values().collect())
+    }
 
     /// Everything that is stored as of one commit, as keys and values, save records on their way
     /// to the history.

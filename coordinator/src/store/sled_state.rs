@@ -27,11 +27,11 @@ use super::disk_state::{DiskState, Tree};
 use super::error::Cause;
 use super::owner::{Failure, caught};
 use super::record::Seal;
-use super::record::state::{Write, commit_key, first_write, pending_prefix, read_number};
+use super::record::state::{Write, commit_key, first_write, read_number};
 use super::{CommitNo, Entry};
 
-const CACHE_BYTES: u64 = 64 * 1024 * 1024;
-const FLUSH_EVERY_MS: u64 = 200;
+/// The engine keeps the state in memory, so only writes use the cache.
+const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 /// Largest stored value: twenty of them, with their keys, stay below 128 KiB.
 const VALUE_MAX: usize = 6 * 1024;
 /// What the first part of a record begins with: how many others there are.
@@ -102,9 +102,9 @@ impl Tree for Sled {
         Ok(entries)
     }
 
-    fn pending(&self, limit: usize) -> Result<Vec<Entry>, Cause> {
+    fn scan(&self, prefix: &[u8], limit: usize) -> Result<Vec<Entry>, Cause> {
         let mut entries = Vec::new();
-        for entry in self.db.scan_prefix(pending_prefix()).take(limit) {
+        for entry in self.db.scan_prefix(prefix).take(limit) {
             let (key, head) = entry.map_err(cause)?;
             entries.push((key.to_vec(), self.join(&key, &head)?));
         }

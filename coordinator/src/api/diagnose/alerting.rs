@@ -19,7 +19,7 @@ use crate::engine::{Configuration, Directory};
 /// The most unrouted monitors that get their own finding. The rest are counted.
 const UNHEARD_MAX: usize = 10;
 
-pub(super) fn channels(directory: &Directory, outbox: &BTreeMap<u64, Row>) -> Vec<Finding> {
+pub(super) fn channels(directory: &Directory, outbox: &[Row]) -> Vec<Finding> {
     let all = directory.channels();
     if all.is_empty() {
         let remedy = "add one with `vigilmon channel add`";
@@ -33,7 +33,7 @@ pub(super) fn channels(directory: &Directory, outbox: &BTreeMap<u64, Row>) -> Ve
         Some(finding("channels", FindingLevel::Fail, text, remedy))
     });
     let failed = outbox
-        .values()
+        .iter()
         .filter(|row| row.state == RowState::Pending && row.first_failed_at.is_some());
     let mut retries: BTreeMap<_, Vec<&Row>> = BTreeMap::new();
     for row in failed {

@@ -8,9 +8,7 @@ use super::connection::{Row, Value};
 use super::session::{Changes, Line, Session};
 use crate::store::disk_state::Tree;
 use crate::store::error::Cause;
-use crate::store::record::state::{
-    Write, applied_key, commit_key, number, pending_prefix, read_number,
-};
+use crate::store::record::state::{Write, applied_key, commit_key, number, read_number};
 use crate::store::tables::END;
 use crate::store::{CommitNo, Entry, HistoryNo};
 
@@ -62,14 +60,13 @@ impl Tree for PostgresTree {
         Ok(entries)
     }
 
-    fn pending(&self, limit: usize) -> Result<Vec<Entry>, Cause> {
-        let from = pending_prefix();
-        let to = [&from, END].concat();
+    fn scan(&self, prefix: &[u8], limit: usize) -> Result<Vec<Entry>, Cause> {
+        let to = [prefix, END].concat();
         let sql = "SELECT k, v FROM vigilmon.state WHERE k >= $1 AND k < $2 ORDER BY k LIMIT $3";
         self.select(
             sql,
             &[
-                Bytes(&from),
+                Bytes(prefix),
                 Bytes(&to),
                 Int(limit.try_into().unwrap_or(i64::MAX)),
             ],

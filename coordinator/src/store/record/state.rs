@@ -367,6 +367,16 @@ pub(in crate::store) fn pending_prefix() -> Vec<u8> {
     fleet(Table::Pending, &[])
 }
 
+/// The prefix of the keys of the outbox.
+pub(in crate::store) fn row_prefix() -> Vec<u8> {
+    fleet(Table::Row, &[])
+}
+
+/// Decodes a record, and names its type in the error.
+pub(in crate::store) fn read_record<T: Stored>(value: &[u8]) -> Result<T, StoreError> {
+    decode(value).map_err(|e| unreadable(T::NAME, &e))
+}
+
 /// Whether a record waits at this key for its move to the history.
 pub(in crate::store) fn is_pending(key: &[u8]) -> bool {
     key.starts_with(&pending_prefix())
@@ -551,12 +561,9 @@ fn take(
     value: &[u8],
     seal: &dyn Seal,
 ) -> Result<(), StoreError> {
-    fn read<T: Stored>(value: &[u8]) -> Result<T, StoreError> {
-        decode(value).map_err(|e| unreadable(T::NAME, &e))
-    }
     macro_rules! put {
         ($map:ident, $id:ident) => {{
-            let record = read(value)?;
+            let record = read_record(value)?;
             insert(&mut state.$map, record, |r| r.$id.clone());
         }};
     }
@@ -586,14 +593,14 @@ fn take(
         Table::Channel => put!(channels, id),
         Table::Route => put!(routes, id),
         Table::Silence => put!(silences, id),
-        Table::Maintenance => insert(&mut state.maintenance, read(value)?, Record::key),
+        Table::Maintenance => insert(&mut state.maintenance, read_record(value)?, Record::key),
         Table::StatusPage => put!(status_pages, id),
         Table::Post => {
             let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;
             state.posts.insert((page, post.number), post);
         }
         Table::Subscriber => {
-            let (page, subscriber) = read(value)?;
+            let (page, subscriber) = read_record(value)?;
             state.change_subscribers(page, SubscriberChange::Put(subscriber));
         }
         Table::Mailings => {
@@ -607,7 +614,7 @@ fn take(
             state.mailing_progress.insert(page, it);
         }
         Table::SubscriberLedger => {
-            let (page, ledger) = read(value)?;
+            let (page, ledger) = read_record(value)?;
             state.change_subscribers(page, SubscriberChange::PutLedger(ledger));
         }
         Table::Region => put!(regions, region),
@@ -619,15 +626,19 @@ fn take(
             state.generations.insert(m.cause, m.generation);
         }
         Table::Project => put!(projects, id),
-        Table::PingKey => state.put_ping_key(read(value)?),
+        Table::PingKey => state.put_ping_key(read_record(value)?),
         Table::Account => state
             .accounts
-            .apply(AccountChange::PutAccount(Box::new(read(value)?))),
-        Table::Member => state.accounts.apply(AccountChange::PutMember(read(value)?)),
+            .apply(AccountChange::PutAccount(Box::new(read_record(value)?))),
+        Table::Member => state
+            .accounts
+            .apply(AccountChange::PutMember(read_record(value)?)),
         Table::Session => state
             .accounts
-            .apply(AccountChange::PutSession(read(value)?)),
-        Table::Link => state.accounts.apply(AccountChange::PutLink(read(value)?)),
+            .apply(AccountChange::PutSession(read_record(value)?)),
+        Table::Link => state
+            .accounts
+            .apply(AccountChange::PutLink(read_record(value)?)),
         Table::Pending => {}
     }
     Ok(())

@@ -167,7 +167,9 @@ async fn a_commit_is_whole_and_its_last_word_holds(bed: &mut Bed) {
     bed.stores.state.commit(changes).await.unwrap();
     bed.reopen().await;
     let rows = bed.state().await.rows;
-    assert_eq!(rows.into_values().collect::<Vec<_>>(), [second]);
+    let rows: Vec<_> = rows.into_values().collect();
+    assert_eq!(rows, [second]);
+    assert_eq!(bed.stores.state.rows().await.unwrap(), rows);
 }
 
 async fn an_email_count_is_removed_with_its_project(bed: &mut Bed) {
