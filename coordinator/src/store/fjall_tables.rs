@@ -22,7 +22,9 @@ const JOURNAL_BYTES: u64 = 64 * 1024 * 1024;
 const BUSY_BUFFER_BYTES: u64 = 16 * 1024 * 1024;
 /// Write buffer of the others.
 const QUIET_BUFFER_BYTES: u64 = 2 * 1024 * 1024;
-const WORKERS: usize = 2;
+/// The first worker requeues every compaction in a busy loop until another worker is free. With a
+/// third worker, that is rarely long.
+const WORKERS: usize = 3;
 
 impl Table {
     fn options(self) -> KeyspaceCreateOptions {
@@ -99,7 +101,7 @@ impl FjallTables {
 impl Tables for FjallTables {
     fn write(&self, puts: Vec<Put>, is_synced: bool) -> Result<(), Cause> {
         let mode = if is_synced {
-            PersistMode::SyncAll
+            PersistMode::SyncData
         } else {
             PersistMode::Buffer
         };

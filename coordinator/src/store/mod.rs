@@ -405,7 +405,7 @@ pub trait HistoryStore: Send + Sync {
 }
 
 /// Most records that one step of [`Stores::settle`] moves.
-const SETTLE_MAX: usize = 256;
+const SETTLE_MAX: usize = 1024;
 
 /// Both stores of a coordinator.
 #[derive(Clone)]

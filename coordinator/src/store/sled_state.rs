@@ -10,6 +10,8 @@
 //!   own in `blobs/`, which nobody syncs. [`open`] finds stores from before
 //!   this limit.
 //! - `open` may panic on a damaged file; so may anything after it. Both are errors here.
+//! - Its flush timer is disabled. Commits sync the log and reclaim space, whereas the timer calls
+//!   `fsync` when idle and rewrites a fragmented file endlessly.
 //! - The cache is bounded explicitly, for its default is 1 GiB.
 //!
 //! No transactions, merge operators, `len` or compression: they deadlock, are slow, or clash.
@@ -152,7 +154,7 @@ impl Sled {
         let config = sled::Config::new()
             .path(folder)
             .cache_capacity(CACHE_BYTES)
-            .flush_every_ms(Some(FLUSH_EVERY_MS))
+            .flush_every_ms(None)
             .print_profile_on_drop(false);
         let db = open_unlocked(&config).map_err(cause)?;
         let log = File::open(folder.join(LOG))?;
