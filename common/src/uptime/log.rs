@@ -158,6 +158,17 @@ impl UptimeLog {
         Some(Mark { what, from, to })
     }
 
+    /// A copy that contains only these monitors and heartbeats.
+    #[must_use]
+    pub fn excerpt(&self, ids: &[MonitorId]) -> Self {
+        let past = |id: &MonitorId| Some((*id, self.past.get(id)?.clone()));
+        Self {
+            ran: self.ran.clone(),
+            past: ids.iter().filter_map(past).collect(),
+            last: self.last,
+        }
+    }
+
     /// The same with marks from further back.
     #[must_use]
     pub fn with(&self, older: &[Mark]) -> Self {

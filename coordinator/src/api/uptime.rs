@@ -36,7 +36,8 @@ pub(crate) async fn get(
         false => named(ctx, &request.refs)?,
     };
     let found = page.of(&wanted, |one| one.name.as_str());
-    let uptimes = ctx.uptime(&found, span).await?;
+    let is_continued = !request.page_token.is_empty();
+    let uptimes = ctx.uptime_page(&found, span, is_continued).await?;
     let wire = found.iter().zip(&uptimes);
     let wire = wire.map(|(one, uptime)| uptime_to_wire(one.id, one.name.as_str(), uptime));
     let (uptimes, next_page_token) = page.fill(wire, |one| &one.name);

@@ -19,6 +19,7 @@ use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::mailings::SharedMailings;
+use super::older_marks::OlderMarksCache;
 use super::projects::Projects;
 use super::statuses::StatusCache;
 use super::uptime::SharedUptime;
@@ -99,6 +100,7 @@ pub(crate) struct EngineContext {
     pub(crate) ancestors: Ancestors,
     /// What was observed and what was down in the last 90 days.
     pub(crate) uptime: SharedUptime,
+    pub(super) older_marks: OlderMarksCache,
     /// What the agents may reach, where that is known here.
     pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
     /// What watchers are told.

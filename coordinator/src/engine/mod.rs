@@ -26,6 +26,7 @@ mod janitor;
 mod mailings;
 mod maintenance;
 mod notifier;
+mod older_marks;
 mod owner;
 mod pending_commit;
 mod projects;

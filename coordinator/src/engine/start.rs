@@ -175,6 +175,7 @@ fn environment(
         outvoted: Default::default(),
         ancestors: Ancestors::load(state.incidents.values()),
         uptime,
+        older_marks: Default::default(),
         probe_addresses: options.probe_addresses.clone(),
     }
 }

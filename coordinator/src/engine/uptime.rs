@@ -138,6 +138,7 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     let marks = context.uptime.read().marks(&all, now);
     context.stores.history.mark(&marks).await?;
     context.uptime.write().marked(&marks, &all, now);
+    context.older_marks.set(None);
     Ok(now)
 }
 

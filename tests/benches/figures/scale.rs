@@ -36,9 +36,11 @@ const MONITORS_PER_HEARTBEAT: usize = 10;
 const COMMAND_RUNS: usize = 5;
 const COMMAND_BUDGET: Duration = Duration::from_secs(1);
 /// Commands that change nothing, and their goals.
-const COMMANDS: [(&str, &str); 10] = [
+const COMMANDS: [(&str, &str); 12] = [
     ("monitor list", "4s"),
     ("uptime", "2.5s"),
+    ("uptime --since 180d", ""),
+    ("monitor list --status up", ""),
     ("monitor list --label team=t1", ""),
     ("monitor list --status down", ""),
     ("monitor show load-99", ""),

@@ -98,6 +98,7 @@ impl Viewer {
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
         pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
+        pub(in crate::api) async fn uptime_page(of: &[Watched], span: Span, is_continued: bool) -> Result<Vec<Uptime>, CommandError>;
         pub(in crate::api) async fn admit_simulation() -> Result<SimulationPermit, Throttled>;
         pub(in crate::api) async fn simulate_policy(
             permit: SimulationPermit, monitor: &Monitor, proposed: MonitorSpec, period: Span

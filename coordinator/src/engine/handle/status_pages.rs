@@ -50,7 +50,7 @@ impl Handle {
         };
         let judged: Vec<_> = of.iter().map(|id| self.judged(*id)).collect();
         // An outage is numbered and measured from its start, which can precede the first day.
-        self.read_uptime(Time::EPOCH, self.context.clock.now(), &[], |log| {
+        self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
             let all = of.iter().zip(created).zip(judged);
             all.map(|((id, created), judged)| Some(log.daily(*id, created?, judged, days)))
                 .collect()

@@ -1,6 +1,7 @@
 //! How much of the time monitors and heartbeats were up.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
@@ -10,6 +11,7 @@ use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, Upt
 
 use super::Handle;
 use crate::engine::command::CommandError;
+use crate::engine::older_marks::OlderMarks;
 use crate::engine::uptime::{of_heartbeat, of_monitor};
 
 /// The uptime of each span of [`LATELY`].
@@ -71,7 +73,7 @@ impl Handle {
             to: now,
         });
         let judged: Vec<Judged> = created.iter().map(|(id, _)| self.judged(*id)).collect();
-        self.read_uptime(now - IN_MEMORY, now, &[], |log| {
+        self.read_uptime(now - IN_MEMORY, now, |log| {
             let figures = created.into_iter().zip(judged);
             figures
                 .map(|((id, created), judged)| (id, log.of(id, created, judged, spans)))
@@ -89,7 +91,7 @@ impl Handle {
             to: now,
         };
         let judged: Vec<Judged> = of.iter().map(|(id, _)| self.judged(*id)).collect();
-        self.read_uptime(span.from, now, &[], |log| {
+        self.read_uptime(span.from, now, |log| {
             let uptime = |(&(id, created), judged): (&(MonitorId, Time), Judged)| {
                 let [uptime] = log.of(id, created, judged, [span]);
                 uptime
@@ -104,41 +106,70 @@ impl Handle {
     /// # Errors
     /// The history fails.
     pub async fn uptime(&self, of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError> {
-        let now = self.context.clock.now();
-        let mut older = Vec::new();
-        if span.from < now - IN_MEMORY {
-            // The history lacks the outages of incidents that are not archived yet. These are read
-            // first, so that an incident that is being archived is found in one of the two.
-            older.extend(self.incidents(false).iter().flat_map(|one| outages(one)));
-            let marks = self.stores().history.marks(span.from).await;
-            older.extend(marks.map_err(|error| CommandError::Unavailable(error.to_string()))?);
-            // What lasts is in memory, as it stands now.
-            older.retain(|mark| mark.to.is_some());
-        }
-        let judged: Vec<Judged> = of.iter().map(|one| self.judged(one.id)).collect();
-        Ok(self.read_uptime(span.from, now, &older, |log| {
-            let figures = of.iter().zip(judged);
-            let figures = figures.map(|(one, judged)| {
-                let [uptime] = log.of(one.id, one.created_at, judged, [span]);
-                uptime
-            });
-            figures.collect()
-        }))
+        self.uptime_page(of, span, false).await
     }
 
-    /// Reads the uptime log, extended by `older` marks and excluding the maintenance since `from`.
+    /// Like [`Self::uptime`]. A page that continues a report reuses what the previous page has read.
+    pub(crate) async fn uptime_page(
+        &self,
+        of: &[Watched],
+        span: Span,
+        is_continued: bool,
+    ) -> Result<Vec<Uptime>, CommandError> {
+        let now = self.context.clock.now();
+        let ids: Vec<MonitorId> = of.iter().map(|one| one.id).collect();
+        let mut older = Vec::new();
+        if span.from < now - IN_MEMORY {
+            older = self.older_marks(span.from, is_continued).await?.of(&ids);
+        }
+        let judged: Vec<Judged> = ids.iter().map(|id| self.judged(*id)).collect();
+        Ok(self
+            .project
+            .with_maintenance(span.from, now, |maintenance| {
+                let log = self.context.uptime.read();
+                let extended = (!older.is_empty()).then(|| log.excerpt(&ids).with(&older));
+                let log = extended
+                    .as_ref()
+                    .unwrap_or(&log)
+                    .at(now)
+                    .excluding(maintenance);
+                let uptime = |(one, judged): (&Watched, Judged)| {
+                    let [uptime] = log.of(one.id, one.created_at, judged, [span]);
+                    uptime
+                };
+                of.iter().zip(judged).map(uptime).collect()
+            }))
+    }
+
+    async fn older_marks(
+        &self,
+        from: Time,
+        may_reuse: bool,
+    ) -> Result<Arc<OlderMarks>, CommandError> {
+        let cache = &self.context.older_marks;
+        if may_reuse && let Some(cached) = cache.get(self.project.id, from) {
+            return Ok(cached);
+        }
+        // The history lacks the outages of incidents that are not archived yet. These are read
+        // first, so that an incident that is being archived is found in one of the two.
+        let incidents = self.incidents(false);
+        let mut marks: Vec<Mark> = incidents.iter().flat_map(|one| outages(one)).collect();
+        let stored = self.stores().history.marks(from).await;
+        marks.extend(stored.map_err(|error| CommandError::Unavailable(error.to_string()))?);
+        let older = Arc::new(OlderMarks::new(self.project.id, from, marks));
+        cache.set(Some(Arc::clone(&older)));
+        Ok(older)
+    }
+
+    /// Reads the uptime log, excluding the maintenance since `from`.
     pub(super) fn read_uptime<T>(
         &self,
         from: Time,
         now: Time,
-        older: &[Mark],
         read: impl FnOnce(&UptimeAt<'_>) -> T,
     ) -> T {
         self.project.with_maintenance(from, now, |maintenance| {
-            let log = self.context.uptime.read();
-            let extended = (!older.is_empty()).then(|| log.with(older));
-            let log = extended.as_ref().unwrap_or(&log);
-            read(&log.at(now).excluding(maintenance))
+            read(&self.context.uptime.read().at(now).excluding(maintenance))
         })
     }
 
