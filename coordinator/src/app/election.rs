@@ -342,7 +342,8 @@ impl Election {
         let work = async {
             self.announce_leading(&mut others).await;
             tracker.inspect(&stores).await?;
-            let engine = term.start(keys, Some(Arc::clone(lease))).await?;
+            let state = stores.state.load().await?;
+            let engine = term.start(state, keys, Some(Arc::clone(lease))).await?;
             let token = context::token(process.folder.path(), &engine).await?;
             session
                 .share_context(&keys.secret.seal(token.as_bytes()))

@@ -20,7 +20,7 @@ use crate::demo::inbox::Inbox;
 use crate::engine::Handle;
 use crate::grpc::Coordinators;
 use crate::keys::Keys;
-use crate::store::{self, DataDir, OpenError, StoreError, Stores};
+use crate::store::{self, DataDir, OpenError, Opened, StoreError};
 
 const MARKER_UNUSABLE: &str = "cannot access the outage-marker file in the data directory";
 /// How long the notification of a store failure may delay the exit.
@@ -45,9 +45,9 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     };
     let since = process.clock.now();
     let epoch = Epoch::new(since, random::bytes());
-    let stores = open_stores(process, epoch, &keys).await?;
+    let Opened { stores, state } = open_stores(process, epoch, &keys).await?;
     let term = Term::new(Arc::clone(process), stores);
-    let engine = term.start(&keys, None).await?;
+    let engine = term.start(state, &keys, None).await?;
     let marker = OutageMarker(process.folder.path());
     if let Some(outage) = marker.get().context(MARKER_UNUSABLE)? {
         engine.record_outage(outage).await?;
@@ -71,14 +71,13 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     Ok(Started { term, engine, keys })
 }
 
-async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Stores, OpenError> {
+async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Opened, OpenError> {
     let (data, seal) = (&process.folder, Arc::new(keys.secret.clone()));
-    let opened = if process.options.allow_missing_history {
-        store::open_allowing_missing_history(data, epoch, seal).await?
+    if process.options.allow_missing_history {
+        store::open_allowing_missing_history(data, epoch, seal).await
     } else {
-        store::open(data, epoch, seal).await?
-    };
-    Ok(opened.stores)
+        store::open(data, epoch, seal).await
+    }
 }
 
 /// Runs until the process stops or a part fails.

@@ -35,8 +35,8 @@ use crate::metrics::Metrics;
 use crate::notify::{self, Senders};
 use crate::oidc;
 use crate::rest;
-use crate::store::Stores;
 use crate::store::postgres::Lease;
+use crate::store::{State, Stores};
 use crate::web_sessions::WebSessions;
 
 /// How long each step of the way down may take; together they stay within ten seconds.
@@ -67,8 +67,10 @@ impl Term {
     }
 
     /// Starts the engine, with the configured regions and provisioned tokens, and the notifier.
+    /// `state` must be the current content of the state store.
     pub(super) async fn start(
         &self,
+        state: State,
         keys: &Keys,
         lease: Option<Arc<Lease>>,
     ) -> anyhow::Result<Handle> {
@@ -97,7 +99,7 @@ impl Term {
             flap_hold: options.flap_hold,
             ..Constants::default()
         };
-        let engine = engine::start_with(engine, constants, &self.core).await?;
+        let engine = engine::start_from(state, engine, constants, &self.core).await?;
         // Any project can take a free region ID, which must not prevent a start or a failover.
         let is_available = |region: &Region| {
             let is_foreign = engine.is_foreign_region(region);

@@ -60,6 +60,7 @@ pub(crate) use handle::{HandedOver, MonitorHistory, ProjectSummary, SimulationPe
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;
 pub(crate) use mailings::{EmailResult, MailingStatus, StalledPage, SubscriberEmail};
+pub(crate) use start::start_from;
 pub use start::{Options, start, start_with};
 pub(crate) use statuses::MonitorReadings;
 pub use statuses::{HeartbeatStatuses, MonitorStatuses, StatusCache};

@@ -90,9 +90,11 @@ struct Tables {
 }
 
 impl Projects {
-    pub(crate) fn load(state: &State, public_url: &str, now: Time) -> Self {
+    /// Moves the monitors out of `state`.
+    pub(crate) fn load(state: &mut State, public_url: &str, now: Time) -> Self {
         let index = Index::default();
-        let mut directories = Directory::load_all(state, &index, now);
+        let monitors = std::mem::take(&mut state.monitors).into_values();
+        let mut directories = Directory::load_all(state, monitors, &index, now);
         let mut load = |settings: Project| {
             let directory = directories.remove(&settings.id).unwrap_or_default();
             new_state(settings, directory, public_url, state.epoch)

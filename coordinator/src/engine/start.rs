@@ -2,7 +2,9 @@
 //! applied, effects included.
 
 use std::collections::BTreeMap;
+use std::panic::resume_unwind;
 use std::sync::Arc;
+use std::thread;
 
 use tokio::sync::{mpsc, watch};
 use vigilmon_common::address::AddressPolicy;
@@ -78,28 +80,53 @@ pub async fn start_with(
     constants: Constants,
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
-    let mut state = options.stores.state.load().await?;
+    let state = options.stores.state.load().await?;
+    start_from(state, options, constants, tasks).await
+}
+
+/// Like [`start_with`], for a caller that has already loaded the state.
+pub(crate) async fn start_from(
+    mut state: State,
+    options: Options,
+    constants: Constants,
+    tasks: &Supervisor,
+) -> anyhow::Result<Handle> {
     let now = options.clock.now();
     for agent in state.agents.values_mut() {
         // The clock may have been set back since.
         agent.lost_at = agent.lost_at.map(|at| at.min(now));
     }
     let uptime = SharedUptime::load(&options.stores, &state, now).await?;
-    let context = environment(&options, constants, &state, uptime, now);
-    let (assignments, statuses) = assign(&state, &context.projects, now);
+    let context = environment(&options, constants, &mut state, uptime, now);
+    let monitors = all_monitors(&context.projects);
+    let (owners, (assignments, statuses)) = thread::scope(|scope| {
+        let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
+        let owners = adopt(&context, &state, &monitors, options.owners.max(1));
+        (
+            owners,
+            assigning.join().unwrap_or_else(|it| resume_unwind(it)),
+        )
+    });
     for project in context.projects.all() {
         for (agent, view) in project.directory.write().agents_mut() {
             view.monitors = assignments.count(*agent);
         }
     }
-    let senders = start_owners(&context, &state, options.owners.max(1), tasks);
+    let senders = start_owners(owners, tasks);
     let quarantined = stored_quarantines(&context);
     for owner in senders.iter() {
         owner
             .send(ShardMessage::Quarantined(quarantined.clone()))
             .await?;
     }
-    tell_start(&senders, &context, statuses).await?;
+    // A crash can leave an incident open after a pause or an edit. The other monitors are evaluated
+    // with the status of their agents.
+    let needs_saving = |monitor: &&Arc<Monitor>| {
+        let durable = state.durables.get(&monitor.id);
+        durable.is_some_and(|it| it.incidents.open.is_some()) || !assignments.has_agent(monitor.id)
+    };
+    let saved = monitors.iter().filter(needs_saving).cloned().collect();
+    send_initial_inputs(&senders, statuses, saved).await?;
     replay(&context, &senders, &state).await?;
 
     let (downtime_sender, downtime) = watch::channel(None);
@@ -129,7 +156,7 @@ pub async fn start_with(
         uptime::run(context.clone(), tasks.stop_token()),
     );
     tracing::info!(
-        monitors = state.monitors.len(),
+        monitors = monitors.len(),
         heartbeats = state.heartbeats.len(),
         incidents = state.incidents.values().filter(|i| i.is_open()).count(),
         "engine started"
@@ -150,7 +177,7 @@ pub async fn start_with(
 fn environment(
     options: &Options,
     constants: Constants,
-    state: &State,
+    state: &mut State,
     uptime: SharedUptime,
     now: Time,
 ) -> EngineContext {
@@ -182,7 +209,12 @@ fn environment(
 
 /// Deals out the monitors as they were: an agent that had a session when the process ended counts
 /// as lost from now on until it comes; one that was gone before stays so.
-fn assign(state: &State, projects: &Projects, now: Time) -> (Assignments, Vec<AgentStatusChange>) {
+fn assign(
+    state: &State,
+    projects: &Projects,
+    monitors: &[Arc<Monitor>],
+    now: Time,
+) -> (Assignments, Vec<AgentStatusChange>) {
     let mut assignments = Assignments::new(state.epoch, state.revision, projects.clone());
     for agent in state.agents.values() {
         assignments.set_agent(agent.id, &agent.region, Some(agent.lost_at.unwrap_or(now)));
@@ -192,21 +224,12 @@ fn assign(state: &State, projects: &Projects, now: Time) -> (Assignments, Vec<Ag
             assignments.revoke(agent.id);
         }
     }
-    let mut monitors = all_monitors(projects);
-    monitors.sort_unstable_by_key(|monitor| monitor.id);
     // The spans and revisions are already stored.
-    let dealt = assignments.reassign(&monitors, &[], now);
-    (assignments, dealt.moved)
+    let assigned = assignments.reassign_all(monitors, now);
+    (assignments, assigned.moved)
 }
 
-/// The shard owners, each with its monitors as they were.
-fn start_owners(
-    context: &EngineContext,
-    state: &State,
-    count: usize,
-    tasks: &Supervisor,
-) -> Arc<[mpsc::Sender<ShardMessage>]> {
-    let owners = adopt(context, state, count, context.clock.now());
+fn start_owners(owners: Vec<Owner>, tasks: &Supervisor) -> Arc<[mpsc::Sender<ShardMessage>]> {
     let start = |owner: Owner| {
         let (sender, mailbox) = mpsc::channel(MAILBOX);
         let run = owner.run(mailbox, tasks.stop_token());
@@ -216,10 +239,17 @@ fn start_owners(
     owners.into_iter().map(start).collect()
 }
 
-fn adopt(context: &EngineContext, stored: &State, count: usize, now: Time) -> Vec<Owner> {
+/// Creates the shard owners, each with the stored state of its monitors.
+fn adopt(
+    context: &EngineContext,
+    stored: &State,
+    monitors: &[Arc<Monitor>],
+    count: usize,
+) -> Vec<Owner> {
+    let now = context.clock.now();
     let mut owners: Vec<Owner> = (0..count).map(|_| Owner::new(context.clone())).collect();
     let outbox = StoredOutbox::new(stored);
-    for monitor in &all_monitors(&context.projects) {
+    for monitor in monitors {
         let routing = context.projects.get(monitor.project).routing();
         let durable = stored.durables.get(&monitor.id).cloned();
         let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
@@ -230,11 +260,13 @@ fn adopt(context: &EngineContext, stored: &State, count: usize, now: Time) -> Ve
     owners
 }
 
+/// The monitors of all projects, ordered by ID.
 fn all_monitors(projects: &Projects) -> Vec<Arc<Monitor>> {
     let mut all = Vec::new();
     for project in projects.all() {
         all.extend(project.directory.read().monitors().cloned());
     }
+    all.sort_by_cached_key(|monitor| monitor.id);
     all
 }
 
@@ -271,12 +303,10 @@ async fn start_heartbeats(
     Ok(heartbeats)
 }
 
-/// Ties first, then each monitor as it was saved: a crash between a pause and the closing of its
-/// incident is made good here.
-async fn tell_start(
+async fn send_initial_inputs(
     senders: &[mpsc::Sender<ShardMessage>],
-    context: &EngineContext,
     statuses: Vec<AgentStatusChange>,
+    saved: Vec<Arc<Monitor>>,
 ) -> anyhow::Result<()> {
     let mut changes: Vec<Vec<AgentStatusChange>> = senders.iter().map(|_| Vec::new()).collect();
     for change in statuses {
@@ -289,7 +319,7 @@ async fn tell_start(
     for (owner, changes) in senders.iter().zip(changes) {
         owner.send(ShardMessage::AgentStatus(changes)).await?;
     }
-    for monitor in all_monitors(&context.projects) {
+    for monitor in saved {
         let owner = &senders[owner_of(monitor.id, senders.len())];
         owner.send(ShardMessage::Saved(monitor)).await?;
     }

@@ -14,7 +14,8 @@ use vigilmon_common::id::Epoch;
 use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
 use super::error::Cause;
-use super::owner::caught;
+use super::fjall_tables::FjallTables;
+use super::owner::{Failure, caught};
 use super::record::Seal;
 use super::record::state::restored;
 use super::sled_state;
@@ -118,9 +119,13 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
     }
     // Opening mends what looks torn, which must not happen to what turns out to be damaged.
     copy_files(&at, &copy).map_err(of_state)?;
+    // Replaying the history's journal takes as long as reading a large state.
+    let history = data.history();
+    let tables = tokio::task::spawn_blocking(move || open_existing_tables(&history));
     let opened = open_split(data, seal).await;
+    let tables = tables.await.unwrap_or_else(|error| Err(Cause::new(error)));
     let opened = match opened {
-        Ok((state_store, state)) => open_history(data, state_store, state).await,
+        Ok((state_store, state)) => open_history(data, tables, state_store, state).await,
         Err(error) => Err(error),
     };
     match &opened {
@@ -201,8 +206,14 @@ async fn open_state(
     }
 }
 
+fn open_existing_tables(folder: &Path) -> Result<Option<FjallTables>, Cause> {
+    let open = || caught(|| FjallTables::open(folder));
+    folder.try_exists()?.then(open).transpose()
+}
+
 async fn open_history(
     data: &DataDir,
+    existing: Result<Option<FjallTables>, Cause>,
     state_store: DiskState,
     state: State,
 ) -> Result<Opened, OpenError> {
@@ -210,21 +221,27 @@ async fn open_history(
     let of_history = |cause: Cause| refused(data, "history", &at, &cause);
     let durables = state.heartbeat_durables.values();
     let pinged = durables.map(|d| d.seq).fold(state.pinged, u64::max);
-    if !at.try_exists().map_err(|error| of_history(error.into()))? {
+    let tables = match existing.map_err(of_history)? {
+        Some(tables) => tables,
         // A new or restored state refers to no history yet.
-        if state.applied.0 > 0 || pinged > 0 {
+        None if state.applied.0 == 0 && pinged == 0 => {
+            make(&at, DiskHistory::create).map_err(of_history)?;
+            caught(|| FjallTables::open(&at)).map_err(of_history)?
+        }
+        None => {
             let _ = state_store.close().await;
             return Err(OpenError::HistoryMissing { folder: at });
         }
-        make(&at, DiskHistory::create).map_err(of_history)?;
-    }
+    };
     let committed = state_store.committed();
     let witness = Witness {
         epoch: state.epoch,
         written: committed.load(Ordering::Acquire),
         committed,
     };
-    let history = caught(|| DiskHistory::open(&at, witness)).map_err(of_history)?;
+    let failure = Failure::of("history", &at);
+    let history = caught(|| DiskHistory::on(Arc::new(tables), Some(witness), failure));
+    let history = history.map_err(of_history)?;
     let witnessed = history.witnessed(state.epoch).map_err(of_history)?;
     let stores = Stores::new(Arc::new(state_store), Arc::new(history));
     let (last, applied) = (stores.history.last(), state.applied);

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::monitor::Monitor;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::time::Time;
 
@@ -14,11 +15,18 @@ impl Directory {
     /// The directory of the `default` project. No agent has a session yet.
     #[must_use]
     pub fn load(state: &State, now: Time) -> Self {
-        let mut all = Self::load_all(state, &Index::default(), now);
+        let monitors = state.monitors.values().cloned();
+        let mut all = Self::load_all(state, monitors, &Index::default(), now);
         all.remove(&ProjectId::DEFAULT).unwrap_or_default()
     }
 
-    pub(crate) fn load_all(state: &State, index: &Index, now: Time) -> HashMap<ProjectId, Self> {
+    /// The caller passes the monitors of `state` separately, so that it can move them.
+    pub(crate) fn load_all(
+        state: &State,
+        monitors: impl Iterator<Item = Monitor>,
+        index: &Index,
+        now: Time,
+    ) -> HashMap<ProjectId, Self> {
         let names = state.projects.values().map(|it| (it.name.as_str(), it.id));
         let ids: HashMap<&str, ProjectId> = names
             .chain([(DEFAULT_PROJECT, ProjectId::DEFAULT)])
@@ -35,8 +43,7 @@ impl Directory {
             };
         }
         let ping_keys = state.project_ping_keys.values().chain(&state.ping_key);
-        each!(state.monitors.values(), |to, it| to
-            .put_monitor(Arc::new(it.clone())));
+        each!(monitors, |to, it| to.put_monitor(Arc::new(it)));
         each!(state.heartbeats.values(), |to, it| to
             .put_heartbeat(Arc::new(it.clone())));
         each!(ping_keys, |to, it| to.put_ping_key(it.clone()));

@@ -132,6 +132,19 @@ impl Assignments {
         pools.into_keys().collect()
     }
 
+    /// Reassigns `monitors`, which must be the monitors of all projects.
+    pub(crate) fn reassign_all(&mut self, monitors: &[Arc<Monitor>], now: Time) -> Reassigned {
+        let reassigned = self.reassign(monitors, &[], now);
+        self.applied = self.pools(now).into_iter().collect();
+        reassigned
+    }
+
+    /// Whether the monitor is assigned to at least one agent.
+    pub(crate) fn has_agent(&self, monitor: MonitorId) -> bool {
+        let agents = self.checked_by.get(&monitor);
+        agents.is_some_and(|agents| !agents.is_empty())
+    }
+
     /// Reassigns `monitors`, which must be all the monitors of `region`.
     pub(super) fn reassign_region<'a>(
         &mut self,

@@ -122,9 +122,14 @@ impl ProjectHealth {
     fn count_stored_monitors(&mut self, now: Time) {
         let directory = self.project.directory.read();
         let active = directory.monitors().filter(|monitor| !monitor.paused);
+        let mut counts: BTreeMap<&Region, u32> = BTreeMap::new();
         for region in active.flat_map(|monitor| &monitor.spec.regions) {
-            *self.monitored.entry(region.clone()).or_default() += 1;
+            *counts.entry(region).or_default() += 1;
         }
+        self.monitored = counts
+            .into_iter()
+            .map(|(region, count)| (region.clone(), count))
+            .collect();
         for (region, &count) in &self.monitored {
             // This has no effects during the warm-up.
             self.presence

@@ -120,15 +120,6 @@ impl DiskHistory {
         FjallTables::open(folder)?.write(Vec::new(), true)
     }
 
-    /// Opens a history that was made before.
-    ///
-    /// # Errors
-    /// What is wrong with it.
-    pub(super) fn open(folder: &Path, witness: Witness) -> Result<Self, Cause> {
-        let tables = Arc::new(caught(|| FjallTables::open(folder))?);
-        Self::on(tables, Some(witness), Failure::of("history", folder))
-    }
-
     /// The history in these tables. It needs a witness where the state can lose commits apart from it.
     pub(super) fn on(
         tables: Arc<dyn Tables>,
