@@ -4,43 +4,51 @@
 //! crate reads a clock.
 
 use std::fmt;
+use std::num::NonZeroU64;
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A point in time: milliseconds since the Unix epoch, UTC.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub struct Time(i64);
+///
+/// It is stored as an offset from `i64::MIN`, which keeps the order and lets `Option<Time>` fit in 8 bytes.
+#[derive(Clone, Copy, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub struct Time(NonZeroU64);
 
 impl Time {
     /// The Unix epoch; earlier than anything that a monitor can see.
-    pub const EPOCH: Self = Self(0);
+    pub const EPOCH: Self = Self::from_millis(0);
     /// Later than anything that a monitor can see.
-    pub const FAR_FUTURE: Self = Self(i64::MAX);
+    pub const FAR_FUTURE: Self = Self::from_millis(i64::MAX);
 
     /// From milliseconds since the Unix epoch.
     #[must_use]
     pub const fn from_millis(millis: i64) -> Self {
-        Self(millis)
+        match NonZeroU64::new(millis.abs_diff(i64::MIN)) {
+            Some(offset) => Self(offset),
+            // `i64::MIN` is rounded up by one millisecond.
+            None => Self(NonZeroU64::MIN),
+        }
     }
 
     /// From whole seconds since the Unix epoch.
     #[must_use]
     pub const fn from_secs(secs: i64) -> Self {
-        Self(secs.saturating_mul(1000))
+        Self::from_millis(secs.saturating_mul(1000))
     }
 
     /// Milliseconds since the Unix epoch.
     #[must_use]
     pub const fn as_millis(self) -> i64 {
-        self.0
+        i64::MIN.wrapping_add_unsigned(self.0.get())
     }
 
     /// How long after `earlier` this is; zero when it is not after it.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
-        Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
+        let millis = self.as_millis().saturating_sub(earlier.as_millis());
+        Duration::from_millis(u64::try_from(millis).unwrap_or(0))
     }
 
     /// The last multiple of a step since the Unix epoch that is not after this: the begin of its hour or
@@ -48,7 +56,7 @@ impl Time {
     #[must_use]
     pub fn floor(self, step: Duration) -> Self {
         let step = i64::try_from(step.as_millis()).unwrap_or(i64::MAX).max(1);
-        Self(self.0.div_euclid(step).saturating_mul(step))
+        Self::from_millis(self.as_millis().div_euclid(step).saturating_mul(step))
     }
 
     /// This moment by a clock that was since set forward by so many milliseconds (back, where
@@ -57,16 +65,16 @@ impl Time {
     pub const fn moved(self, by_millis: i64) -> Self {
         match self {
             Self::EPOCH | Self::FAR_FUTURE => self,
-            Self(millis) => Self(millis.saturating_add(by_millis)),
+            _ => Self::from_millis(self.as_millis().saturating_add(by_millis)),
         }
     }
 
     /// RFC 3339 in UTC with milliseconds, as all interfaces spell it: `2026-03-01T10:02:03.004Z`.
     #[must_use]
     pub fn to_rfc3339(self) -> String {
-        match jiff::Timestamp::from_millisecond(self.0) {
+        match jiff::Timestamp::from_millisecond(self.as_millis()) {
             Ok(at) => format!("{at:.3}"),
-            Err(_) => format!("{}ms", self.0),
+            Err(_) => format!("{}ms", self.as_millis()),
         }
     }
 
@@ -82,7 +90,7 @@ impl Time {
     /// The text is not a time of RFC 3339.
     pub fn parse_rfc3339(text: &str) -> Result<Self, InvalidTime> {
         let at: jiff::Timestamp = text.parse().map_err(|_| InvalidTime(text.to_owned()))?;
-        Ok(Self(at.as_millisecond()))
+        Ok(Self::from_millis(at.as_millisecond()))
     }
 }
 
@@ -90,6 +98,18 @@ impl Time {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("`{0}` is not a valid timestamp; use the format 2026-03-01T10:02:03Z")]
 pub struct InvalidTime(String);
+
+impl Default for Time {
+    fn default() -> Self {
+        Self::EPOCH
+    }
+}
+
+impl fmt::Debug for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Time").field(&self.as_millis()).finish()
+    }
+}
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -100,8 +120,8 @@ impl fmt::Display for Time {
 impl Add<Duration> for Time {
     type Output = Self;
     fn add(self, span: Duration) -> Self {
-        Self(
-            self.0
+        Self::from_millis(
+            self.as_millis()
                 .saturating_add(i64::try_from(span.as_millis()).unwrap_or(i64::MAX)),
         )
     }
@@ -110,8 +130,8 @@ impl Add<Duration> for Time {
 impl Sub<Duration> for Time {
     type Output = Self;
     fn sub(self, span: Duration) -> Self {
-        Self(
-            self.0
+        Self::from_millis(
+            self.as_millis()
                 .saturating_sub(i64::try_from(span.as_millis()).unwrap_or(i64::MAX)),
         )
     }
@@ -133,6 +153,16 @@ impl<'de> Deserialize<'de> for Time {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_representation_keeps_the_value_and_the_order() {
+        let millis = [i64::MIN + 1, -1, 0, 1, 1_800_000_000_000, i64::MAX];
+        let times = millis.map(Time::from_millis);
+        assert_eq!(times.map(Time::as_millis), millis);
+        assert!(times.is_sorted_by(|a, b| a < b));
+        assert_eq!(Time::from_millis(i64::MIN), times[0]);
+        assert_eq!(Time::default(), times[2]);
+    }
 
     #[test]
     fn a_time_survives_its_text_form() {

@@ -84,7 +84,7 @@ impl MonitorState {
                 self.facts.expand(),
                 severity_in(incident.scope, spec.severity),
             );
-            *incident.scheduled = reroute::rebuild(edited, outbox, &spec.notify, routing, now);
+            *incident.scheduled = reroute::rebuild(*edited, outbox, &spec.notify, routing, now);
         }
     }
 
@@ -119,16 +119,18 @@ impl MonitorState {
         let incident = self.incident()?;
         let window = self.rules.window();
         let failing = self.voters.iter().filter(|voter| {
-            let region = voter.region_index.and_then(|place| self.regions.get(place));
+            let region = voter
+                .region_index()
+                .and_then(|place| self.regions.get(place));
             voter.is_failing(now, window)
                 && region.is_some_and(|it| it.is_down() && incident.named.contains(&it.name))
         });
         let streaks = failing.filter_map(|voter| voter.streak.as_ref());
         let rank = |streak: &&Streak| {
             let agreeing = streaks.clone().filter(|it| it.reason == streak.reason);
-            let is_current = streak.reason.as_ref() == Some(incident.current_reason());
+            let is_current = streak.reason.as_deref() == Some(incident.current_reason());
             (agreeing.count(), is_current, streak.started)
         };
-        streaks.clone().max_by_key(rank)?.reason.as_ref()
+        streaks.clone().max_by_key(rank)?.reason.as_deref()
     }
 }

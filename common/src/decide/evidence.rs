@@ -133,7 +133,7 @@ impl MonitorState {
 
     fn why_abstaining(&self, place: usize) -> String {
         let mut voters = self.voters_in(place);
-        match voters.find_map(|voter| voter.inconclusive.as_ref()) {
+        match voters.find_map(|voter| voter.inconclusive.as_deref()) {
             Some(reason) => format!("inconclusive: {reason}"),
             None if self.voters_in(place).next().is_none() => {
                 "no agent is checking the monitor".to_owned()
@@ -145,7 +145,7 @@ impl MonitorState {
     pub(super) fn voters_in(&self, place: usize) -> impl Iterator<Item = &Voter> {
         self.voters
             .iter()
-            .filter(move |voter| voter.region_index == Some(place))
+            .filter(move |voter| voter.region_index() == Some(place))
     }
 
     fn wording(&self, decided: &Decided<'_>) -> (String, String) {
@@ -320,7 +320,7 @@ fn agent_evidence(voter: &Voter, now: Time) -> AgentEvidence {
     AgentEvidence {
         agent: voter.agent,
         outcome: streak.map(|streak| streak.kind),
-        reason: streak.and_then(|streak| streak.reason.clone()),
+        reason: streak.and_then(|streak| streak.reason.as_deref().cloned()),
         age: streak.map_or(Duration::ZERO, |streak| now.since(streak.started)),
         run_started: streak.map(|streak| streak.run_started),
         run_length: streak.map_or(0, |streak| streak.run_length),

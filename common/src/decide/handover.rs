@@ -23,7 +23,7 @@ impl MonitorState {
                 continue;
             }
             let superseded = self.voters.iter().any(|peer| {
-                peer.region_index == absent.region_index
+                peer.region_index() == absent.region_index()
                     && peer.can_be_asked()
                     && peer.counts(now, window)
                     && live_streak(peer).is_some_and(|streak| !contradicted(absent, streak))
@@ -44,7 +44,7 @@ impl MonitorState {
         if voter.vote.is_some() || required == 1 || self.durable.incidents.open.is_none() {
             return;
         }
-        let region = voter.region_index.map(|place| &self.regions[place]);
+        let region = voter.region_index().map(|place| &self.regions[place]);
         if let Some(region) = region.filter(|region| region.sees == Some(Vote::Down)) {
             voter.vote = Some(Vote::Down);
             voter.down_since = region.down_since;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::flapping::Flapping;
 use super::view::Status;
 use crate::id::AgentId;
-use crate::incident::{ActionKind, Incident, IncidentLog};
+use crate::incident::{ActionKind, Incident, IncidentLogOf};
 use crate::monitor::Monitor;
 use crate::name::Region;
 use crate::result::CheckResult;
@@ -106,10 +106,13 @@ pub struct CheckNow {
 }
 
 /// What lasts beyond a restart, beside the monitor itself. Votes do not: agents bring them back.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Durable {
+pub type Durable = DurableOf<Incident>;
+
+/// A [`Durable`] that holds its open incident as `I`, which is `Incident` or `Box<Incident>`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct DurableOf<I> {
     /// The open incident, and what is left of those before it.
-    pub incidents: IncidentLog,
+    pub incidents: IncidentLogOf<I>,
     /// Closed by hand while Down: none opens until it was not Down once.
     pub muted_until_not_down: bool,
     /// Named regions of the open incident that have voted Up since their last Down; sorted.
@@ -123,6 +126,38 @@ pub struct Durable {
     pub warned: Warned,
     /// How often it changed of late.
     pub flapping: Flapping,
+}
+
+impl Default for Durable {
+    fn default() -> Self {
+        Self {
+            incidents: IncidentLogOf::default(),
+            muted_until_not_down: false,
+            recovered: Vec::new(),
+            said: None,
+            muted_regions: Vec::new(),
+            warned: Warned::default(),
+            flapping: Flapping::default(),
+        }
+    }
+}
+
+impl<I> DurableOf<I> {
+    pub(super) fn map_incident<J>(self, convert: impl FnOnce(I) -> J) -> DurableOf<J> {
+        DurableOf {
+            incidents: IncidentLogOf {
+                generation: self.incidents.generation,
+                open: self.incidents.open.map(convert),
+                last_ended_at: self.incidents.last_ended_at,
+            },
+            muted_until_not_down: self.muted_until_not_down,
+            recovered: self.recovered,
+            said: self.said,
+            muted_regions: self.muted_regions,
+            warned: self.warned,
+            flapping: self.flapping,
+        }
+    }
 }
 
 /// A status and since when it holds.

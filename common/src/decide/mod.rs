@@ -61,7 +61,7 @@ mod tests;
 pub use advice::{advice, all_advice, detection_bound, detection_time};
 pub use constants::Constants;
 pub use flapping::Flapping;
-pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, Said};
+pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, Said};
 pub use outvoted::Outvoted;
 pub use readings::Readings;
 pub use view::{RegionView, Status, StatusSummary, View};
@@ -84,10 +84,11 @@ pub struct MonitorState {
     /// Of each assigned region, in the order of the specification.
     regions: Vec<RegionState>,
     voters: Vec<Voter>,
-    quarantined: Vec<Region>,
+    quarantined: Box<[Region]>,
     outvoted: Vec<Outvoted>,
     count: Count,
-    durable: Durable,
+    /// Most monitors have no open incident, so it is boxed.
+    durable: DurableOf<Box<Incident>>,
     /// What started up to here was decided on before the start; applied again, it changes nothing.
     settled: Time,
     is_replaying: bool,
@@ -170,14 +171,14 @@ impl MonitorState {
             },
             regions: Vec::new(),
             voters: Vec::new(),
-            quarantined: Vec::new(),
+            quarantined: Box::default(),
             outvoted: Vec::new(),
             count: Count::default(),
             // A clock that was set back since cannot make it later than now.
             settled: settled(&durable).min(now),
             before_start: durable.said,
             was_stored: durable.said.is_some(),
-            durable,
+            durable: durable.map_incident(Box::new),
             is_replaying: false,
             unsaved: false,
             reason_changes: current::ReasonChanges::NONE,
@@ -203,7 +204,7 @@ impl MonitorState {
             .said
             .get_or_insert(Said { status, since: now });
         // The clock may have been set back since these were stored.
-        let Durable {
+        let DurableOf {
             flapping,
             incidents,
             ..
@@ -250,7 +251,7 @@ impl MonitorState {
             Input::Replay(result) => self.replay(result, now, effects),
             Input::Replayed => self.replayed(now, effects),
             Input::Quarantined(regions) => {
-                self.quarantined = regions.to_vec();
+                self.quarantined = regions.into();
                 self.apply_quarantine();
                 self.judge(now, effects);
             }
@@ -277,7 +278,7 @@ impl MonitorState {
     /// The open incident.
     #[must_use]
     pub fn incident(&self) -> Option<&Incident> {
-        self.durable.incidents.open.as_ref()
+        self.durable.incidents.open.as_deref()
     }
 
     /// When the incident before the open one ended, or the last one.
@@ -350,7 +351,7 @@ impl MonitorState {
     /// What must last.
     #[must_use]
     pub fn durable(&self) -> Durable {
-        self.durable.clone()
+        self.durable.clone().map_incident(|boxed| *boxed)
     }
 
     /// How it stands, for people.
@@ -389,13 +390,13 @@ impl MonitorState {
             .streak
             .as_ref()
             .is_none_or(|streak| started > streak.started);
-        if !newer || voter.region_index.is_none() {
+        if !newer || voter.region_index().is_none() {
             return;
         }
         if let Outcome::Inconclusive(reason) = &result.outcome {
             // That an agent is overloaded does not say that it sees again.
             if !voter.is_blind() {
-                voter.inconclusive = Some(reason.clone());
+                voter.inconclusive = Some(Box::new(reason.clone()));
                 if voter.is_blind() {
                     self.judge(now, effects);
                 }
@@ -410,6 +411,7 @@ impl MonitorState {
         voter.renewed &= voter.counts(now, window);
         voter.absorb(result, &self.rules);
         voter.note_critical(&result.outcome, result.took, &self.rules);
+        self.share_trace(at);
         let at = self.retire_predecessor(at);
         if result.outcome.is_down() && !was_down && !self.is_known_down() {
             self.suspect(at, started, Some(result.run), now, effects);
@@ -431,6 +433,16 @@ impl MonitorState {
         self.voters
             .retain(|voter| voter.assigned || voter.agent != replaced);
         self.voter_of(agent).unwrap_or(successor)
+    }
+
+    /// Regions usually see the same server, so equal traces share one allocation.
+    fn share_trace(&mut self, at: usize) {
+        let own = self.voters[at].trace();
+        let mut others = self.voters.iter().enumerate().filter(|(n, _)| *n != at);
+        let equal = others.find_map(|(_, other)| other.trace().filter(|it| Some(*it) == own));
+        if let (Some(equal), Some(streak)) = (equal.cloned(), &mut self.voters[at].streak) {
+            streak.trace = Some(equal);
+        }
     }
 
     fn agent_changed(
@@ -469,10 +481,7 @@ impl MonitorState {
     fn voter(&mut self, agent: AgentId, region: Region, now: Time) -> usize {
         self.voters.retain(|voter| voter.agent != agent);
         let mut voter = Voter::new(agent, region);
-        voter.region_index = self
-            .regions
-            .iter()
-            .position(|region| region.name == voter.region);
+        voter.locate(self.regions.iter().map(|region| &region.name));
         // After a start what was said last holds until two results in a row say otherwise.
         voter.degraded = self.is_starting(now) && self.last_said() == Some(Status::Degraded);
         let replaced = |other: &&Voter| {

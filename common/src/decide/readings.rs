@@ -105,7 +105,9 @@ impl MonitorState {
 
     /// Whether the voter's region is assigned and not excluded by a quarantine.
     fn takes_part(&self, voter: &Voter) -> bool {
-        let region = voter.region_index.and_then(|index| self.regions.get(index));
+        let region = voter
+            .region_index()
+            .and_then(|index| self.regions.get(index));
         region.is_some_and(|region| !region.abstains)
     }
 
@@ -121,7 +123,7 @@ impl MonitorState {
     fn causes(&self, kind: OutcomeKind, now: Time) -> Causes {
         let mut causes = Causes::default();
         for (voter, streak) in self.latest_results(now).filter(|(_, it)| it.kind == kind) {
-            let reason = streak.reason.as_ref().map(Reason::to_string);
+            let reason = streak.reason.as_deref().map(Reason::to_string);
             causes.set(&voter.region, &reason.unwrap_or_default());
         }
         causes
@@ -137,7 +139,7 @@ impl MonitorState {
         let mut latest = [(Time::EPOCH, 0_u64); REGIONS_MAX];
         let latest = latest.get_mut(..self.regions.len())?;
         for (voter, streak) in self.latest_results(now).filter(|(_, it)| !it.is_down()) {
-            if let Some((index, took)) = voter.region_index.zip(streak.took) {
+            if let Some((index, took)) = voter.region_index().zip(streak.took) {
                 let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
                 latest[index] = latest[index].max((streak.started, micros));
             }

@@ -148,7 +148,7 @@ pub(super) fn tally(
     for (place, region) in regions.iter_mut().enumerate() {
         let here = voters
             .iter()
-            .filter(|voter| voter.region_index == Some(place));
+            .filter(|voter| voter.region_index() == Some(place));
         tally_one(region, here, rules, first_failed_at, now, scratch);
     }
     confirm(regions, rules);

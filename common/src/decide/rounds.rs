@@ -247,7 +247,7 @@ impl MonitorState {
         for voter in self
             .voters
             .iter()
-            .filter(|voter| voter.region_index == Some(place))
+            .filter(|voter| voter.region_index() == Some(place))
         {
             let wanted = voter.vote == Some(Vote::Down) && Some(voter.agent) != except;
             if wanted && voter.can_be_asked() {

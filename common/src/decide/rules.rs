@@ -30,7 +30,7 @@ pub(super) struct Rules {
     /// `None` where regional incidents are off, and where one region is a quorum by itself.
     pub(super) regional_after: Option<Duration>,
     pub(super) severity: Severity,
-    pub(super) degraded_latency: Option<DegradedLatency>,
+    pub(super) degraded_latency: Option<Box<DegradedLatency>>,
     /// `None` if the check has neither a certificate nor a domain to warn about.
     pub(super) expiry_warnings: Option<ExpiryWarnings>,
     /// Whether agents evaluate cached responses, so that regions can disagree for hours.
@@ -52,7 +52,7 @@ impl Rules {
             successes: spec.successes.get().into(),
             regional_after: spec.has_regional_incidents().then_some(spec.regional_after),
             severity: spec.severity,
-            degraded_latency: spec.degraded_latency(),
+            degraded_latency: spec.degraded_latency().map(Box::new),
             expiry_warnings: spec.expiry_warnings().cloned(),
             is_cached: spec.kind.domain().is_some(),
         }

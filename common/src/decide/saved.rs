@@ -68,8 +68,8 @@ impl MonitorState {
             });
         }
         for voter in &mut self.voters {
-            voter.region_index = regions.iter().position(|name| *name == voter.region);
-            if voter.region_index.is_none() {
+            voter.locate(regions.iter());
+            if voter.region_index().is_none() {
                 // Should the region come back, what it saw before says nothing of that day.
                 voter.forget();
             }

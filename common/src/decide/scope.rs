@@ -95,7 +95,7 @@ impl MonitorState {
         let Some(first) = dating(self.down_streaks(deciding, now)) else {
             return false;
         };
-        let Some(reason) = first.reason.clone() else {
+        let Some(reason) = first.reason.as_deref().cloned() else {
             return false;
         };
         let not_before = self.durable.incidents.last_ended_at.unwrap_or(Time::EPOCH);
@@ -331,7 +331,7 @@ impl MonitorState {
         let voters = self
             .voters
             .iter()
-            .filter(move |voter| here(voter.region_index));
+            .filter(move |voter| here(voter.region_index()));
         let down =
             voters.filter(move |voter| voter.vote == Some(Vote::Down) && voter.counts(now, window));
         down.filter_map(|voter| voter.streak.as_ref())
@@ -348,7 +348,7 @@ impl MonitorState {
     fn recovered_at(&self) -> Option<Time> {
         let incident = self.durable.incidents.open.as_ref()?;
         let named = |voter: &&super::voter::Voter| {
-            voter.region_index.is_some() && incident.named.binary_search(&voter.region).is_ok()
+            voter.region_index().is_some() && incident.named.binary_search(&voter.region).is_ok()
         };
         let voters = self.voters.iter().filter(named);
         let up = voters.filter(|voter| voter.vote == Some(Vote::Up));

@@ -29,7 +29,7 @@ impl MonitorState {
         let Some(voter) = self.voter_of(agent).filter(|_| usable) else {
             return;
         };
-        if self.voters[voter].region_index.is_none() {
+        if self.voters[voter].region_index().is_none() {
             return;
         }
         let window = self.rules.window();

@@ -161,9 +161,9 @@ impl MonitorState {
             voters.max_by_key(|(_, streak)| (streak.is_down() == region.is_down(), streak.started));
         let inconclusive = || {
             let mut connected = self.voters_in(place).filter(|voter| voter.lost.is_none());
-            connected.find_map(|voter| voter.inconclusive.clone())
+            connected.find_map(|voter| voter.inconclusive.as_deref().cloned())
         };
-        let seen = newest.and_then(|(_, streak)| streak.reason.clone());
+        let seen = newest.and_then(|(_, streak)| streak.reason.as_deref().cloned());
         let reason: Option<Reason> = match region.vote {
             Some(_) => seen,
             None if region.abstains => {
@@ -234,7 +234,10 @@ impl MonitorState {
     /// A failed domain lookup or proxy. Either can be permanent, unlike a missing first vote.
     fn lasting_obstacle(&self) -> Option<&Reason> {
         use ReasonCode::{DomainUnknown, ProxyFailed};
-        let mut reasons = self.voters.iter().filter_map(|it| it.inconclusive.as_ref());
+        let mut reasons = self
+            .voters
+            .iter()
+            .filter_map(|it| it.inconclusive.as_deref());
         reasons.find(|reason| matches!(reason.code, DomainUnknown | ProxyFailed))
     }
 
@@ -242,7 +245,7 @@ impl MonitorState {
     pub(super) fn newest_degraded(&self) -> Option<&Reason> {
         let streaks = self.voters.iter().filter_map(|one| one.streak.as_ref());
         let slow = streaks.filter(|one| one.kind == OutcomeKind::Degraded);
-        slow.max_by_key(|one| one.started)?.reason.as_ref()
+        slow.max_by_key(|one| one.started)?.reason.as_deref()
     }
 
     pub(super) fn certificate_expires_at(&self) -> Option<Time> {

@@ -39,7 +39,7 @@ pub(super) struct Streak {
     /// `None` if restored from a summary, which has no duration.
     pub(super) took: Option<Duration>,
     pub(super) kind: OutcomeKind,
-    pub(super) reason: Option<Reason>,
+    pub(super) reason: Option<Box<Reason>>,
     pub(super) trace: Option<Arc<CheckTrace>>,
     pub(super) run_length: u32,
     pub(super) run_started: Time,
@@ -58,8 +58,7 @@ impl Streak {
 pub(super) struct Voter {
     pub(super) agent: AgentId,
     pub(super) region: Region,
-    /// The place of its region among those assigned; `None` when its region is not.
-    pub(super) region_index: Option<usize>,
+    region_index: Option<u8>,
     pub(super) assigned: bool,
     pub(super) lost: Option<Time>,
     pub(super) streak: Option<Streak>,
@@ -82,7 +81,7 @@ pub(super) struct Voter {
     pub(super) expiry_due: Time,
     contrary: bool,
     /// Why its newest result was inconclusive, if it was.
-    pub(super) inconclusive: Option<Reason>,
+    pub(super) inconclusive: Option<Box<Reason>>,
     /// The agent that it was assigned instead of, until its first vote.
     pub(super) replaces: Option<AgentId>,
     /// Whether another agent has taken over its vote. Cleared when it reconnects.
@@ -112,6 +111,21 @@ impl Voter {
             replaces: None,
             superseded: false,
         }
+    }
+
+    /// The index of its region among those assigned, or `None` if its region is not assigned.
+    pub(super) fn region_index(&self) -> Option<usize> {
+        self.region_index.map(usize::from)
+    }
+
+    /// Updates [`Self::region_index`].
+    pub(super) fn locate<'a>(&mut self, assigned: impl Iterator<Item = &'a Region>) {
+        let mut numbered = (0..=u8::MAX).zip(assigned);
+        self.region_index = numbered.find_map(|(n, it)| (*it == self.region).then_some(n));
+    }
+
+    pub(super) fn trace(&self) -> Option<&Arc<CheckTrace>> {
+        self.streak.as_ref()?.trace.as_ref()
     }
 
     /// Forgets every result: they were made under another meaning, or before a pause.
@@ -177,7 +191,10 @@ impl Voter {
             {
                 streak.started = started;
                 streak.took = Some(result.took);
-                streak.trace.clone_from(&result.trace);
+                // An equal trace may be shared with other voters.
+                if streak.trace != result.trace {
+                    streak.trace.clone_from(&result.trace);
+                }
                 streak.run_length = streak.run_length.saturating_add(1);
                 true
             }
@@ -202,7 +219,7 @@ impl Voter {
             started,
             took: Some(result.took),
             kind: outcome.kind(),
-            reason: outcome.reason().cloned(),
+            reason: outcome.reason().cloned().map(Box::new),
             trace: result.trace.clone().or_else(from_observation),
             run_length,
             run_started,
@@ -237,7 +254,7 @@ impl Voter {
             started,
             took: None,
             kind: entry.outcome.kind(),
-            reason: entry.outcome.reason().cloned(),
+            reason: entry.outcome.reason().cloned().map(Box::new),
             trace: None,
             run_length: entry.run_length,
             run_started: (now - entry.run_age).min(started),
@@ -290,7 +307,10 @@ impl Voter {
 
     /// Whether an answer was so slow that it is as bad as an outage.
     pub(super) fn note_critical(&mut self, outcome: &Outcome, took: Duration, rules: &Rules) {
-        let limit = rules.degraded_latency.and_then(|limits| limits.critical);
+        let limit = rules
+            .degraded_latency
+            .as_ref()
+            .and_then(|limits| limits.critical);
         let is_degraded = outcome.kind() == OutcomeKind::Degraded;
         let is_critical = is_degraded && limit.is_some_and(|limit| took > limit);
         self.critical = is_critical && self.was_critical;

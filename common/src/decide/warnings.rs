@@ -103,7 +103,7 @@ impl MonitorState {
     }
 
     fn warn_degraded(&mut self, now: Time, effects: &mut Vec<Effect>) {
-        let Some(limits) = self.rules.degraded_latency else {
+        let Some(limits) = self.rules.degraded_latency.as_deref().copied() else {
             return;
         };
         let is_critical = self.count.critical >= self.rules.quorum.required();

@@ -4,16 +4,21 @@
 //! after it, to be committed with its messages. What opens an incident, and when it may be closed,
 //! its owner decides.
 
+use std::borrow::BorrowMut;
+
 use super::{Author, Evidence, Incident, IncidentStatus, Resolution, TransitionKind};
 use crate::time::Time;
 
 /// See the module.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct IncidentLog {
+pub type IncidentLog = IncidentLogOf<Incident>;
+
+/// An [`IncidentLog`] that holds its open incident as `I`, which is `Incident` or `Box<Incident>`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct IncidentLogOf<I> {
     /// Incidents opened so far; part of the next one's id.
     pub generation: u64,
     /// The open incident.
-    pub open: Option<Incident>,
+    pub open: Option<I>,
     /// When the previous incident ended; the next one starts no earlier.
     pub last_ended_at: Option<Time>,
 }
@@ -63,7 +68,21 @@ pub enum Refusal {
     StillSilent,
 }
 
-impl IncidentLog {
+impl<I> Default for IncidentLogOf<I> {
+    fn default() -> Self {
+        Self {
+            generation: 0,
+            open: None,
+            last_ended_at: None,
+        }
+    }
+}
+
+impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogOf<I> {
+    fn open_mut(&mut self) -> Option<&mut Incident> {
+        self.open.as_mut().map(I::borrow_mut)
+    }
+
     /// The number of the next incident.
     #[must_use]
     pub const fn next_generation(&self) -> u64 {
@@ -78,7 +97,7 @@ impl IncidentLog {
         now: Time,
     ) -> Box<Incident> {
         self.generation = self.next_generation();
-        let open = self.open.insert(incident);
+        let open: &mut Incident = self.open.insert(incident.into()).borrow_mut();
         open.add(TransitionKind::Opened, Author::default(), evidence, now);
         Box::new(open.clone())
     }
@@ -92,7 +111,7 @@ impl IncidentLog {
         evidence: Option<Evidence>,
         now: Time,
     ) -> Option<Box<Incident>> {
-        let open = self.open.as_mut()?;
+        let open = self.open_mut()?;
         open.add(kind, author, evidence, now);
         Some(Box::new(open.clone()))
     }
@@ -106,7 +125,7 @@ impl IncidentLog {
         evidence: Option<Evidence>,
         now: Time,
     ) -> Option<Box<Incident>> {
-        let open = self.open.as_mut()?;
+        let open = self.open_mut()?;
         open.add(kind, Author::default(), evidence, now);
         open.transitions.last_mut()?.since = Some(since);
         Some(Box::new(open.clone()))
@@ -121,19 +140,19 @@ impl IncidentLog {
         evidence: Option<Evidence>,
         now: Time,
     ) -> Option<Box<Incident>> {
-        let mut closed = self.open.take()?;
+        let mut closed: Box<Incident> = self.open.take()?.into();
         closed.end(resolution, ended_at, now);
         closed.add(TransitionKind::Resolved, author, evidence, now);
         // Where the clock was set back, the incident started in what is the future now.
         self.last_ended_at = closed.ended_at.map(|at| at.min(now));
-        Some(Box::new(closed))
+        Some(closed)
     }
 
     /// Does to the open incident what a person wants. Whether it may be closed is checked before.
     pub fn act(&mut self, by: String, action: ActionKind, now: Time) -> Option<Box<Incident>> {
         let (kind, note) = match action {
             ActionKind::Acknowledge(note) => {
-                let open = self.open.as_mut()?;
+                let open = self.open_mut()?;
                 open.status = IncidentStatus::Acknowledged;
                 open.acknowledged_by = Some(by.clone());
                 (TransitionKind::Acknowledged, note)
@@ -149,7 +168,7 @@ impl IncidentLog {
     /// Takes over what was added to the last transition before it was committed: its completed
     /// evidence, and which channels were told. Later transitions carry both.
     pub fn complete(&mut self, committed: &Incident) {
-        let open = self.open.as_mut().filter(|open| open.id == committed.id);
+        let open = self.open_mut().filter(|open| open.id == committed.id);
         let Some((open, last)) = open.zip(committed.transitions.last()) else {
             return;
         };

@@ -41,7 +41,7 @@ mod up_spans;
 pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
 pub use latest::Latest;
-pub use log::{ActionKind, IncidentLog, Refusal};
+pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
 pub use snapshot::Snapshot;
 pub use up_spans::UpSpans;

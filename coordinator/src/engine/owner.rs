@@ -62,7 +62,7 @@ struct Watched {
     summary: StatusSummary,
     readings: Readings,
     history: RecentHistory,
-    outvoted: Vec<Outvoted>,
+    outvoted: Box<[Outvoted]>,
     /// What was stored of it when it was adopted rests on all results that started up to then.
     settled: Time,
 }
@@ -77,15 +77,15 @@ impl Watched {
     }
 
     fn publish_outvoted(&mut self, context: &EngineContext) {
-        if self.outvoted == self.state.outvoted() {
+        if *self.outvoted == *self.state.outvoted() {
             return;
         }
-        self.outvoted = self.state.outvoted().to_vec();
+        self.outvoted = self.state.outvoted().into();
         match self.outvoted.is_empty() {
             true => context.outvoted.remove(self.monitor.id),
             false => context
                 .outvoted
-                .put([(self.monitor.id, self.outvoted.clone())]),
+                .put([(self.monitor.id, self.outvoted.to_vec())]),
         }
     }
 }
@@ -161,7 +161,7 @@ impl Owner {
             monitor,
             state,
             armed: None,
-            outvoted: Vec::new(),
+            outvoted: Box::default(),
         };
         let project = self.context.projects.get(watched.monitor.project);
         project
