@@ -127,6 +127,7 @@ impl FirstChecks {
             return due;
         }
         self.waiting.retain(|fresh| is_live(fresh.what));
+        self.waiting.shrink_to(2 * self.waiting.len());
         self.hosts.retain(|_, pace| pace.rested_at > now);
         while self.all.free_at() <= now {
             let is_free = |fresh: &Fresh| self.host_free_at(fresh.destination) <= now;

@@ -3,7 +3,6 @@
 //! An agent keeps tens of thousands of them, and reads them again only after the coordinator was
 //! restored from a backup.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::certificate::Expiry;
@@ -12,9 +11,8 @@ use crate::monitor::Meaning;
 use crate::outcome::Outcome;
 use crate::result::{CheckResult, Observation, Phases, Run};
 use crate::time::Time;
-use crate::trace::CheckTrace;
 
-/// A [`CheckResult`] whose phases have the precision in which they are sent.
+/// A [`CheckResult`] without its trace, whose phases have the precision in which they are sent.
 #[derive(Debug)]
 pub(super) struct AckedResult {
     pub(super) acked_at: Time,
@@ -29,7 +27,6 @@ pub(super) struct AckedResult {
     phases: [Micros; 5],
     observation: Option<Box<Observation>>,
     certificate: Option<Expiry>,
-    trace: Option<Arc<CheckTrace>>,
 }
 
 /// An optional duration of at most 71 minutes. Longer ones are shortened to that.
@@ -72,7 +69,6 @@ impl AckedResult {
             phases: [dns, connect, tls, first_byte, transfer].map(Micros::new),
             observation: result.observation,
             certificate: result.certificate,
-            trace: result.trace,
         }
     }
 
@@ -96,7 +92,7 @@ impl AckedResult {
             },
             observation: self.observation,
             certificate: self.certificate,
-            trace: self.trace,
+            trace: None,
         }
     }
 }

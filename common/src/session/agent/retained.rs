@@ -223,13 +223,15 @@ impl Retained {
 fn settle(
     acked: &mut VecDeque<AckedResult>,
     bytes: &mut usize,
-    result: CheckResult,
+    mut result: CheckResult,
     refused: bool,
     now: Time,
 ) {
-    if refused {
-        *bytes -= weight(&result);
-    } else {
+    *bytes -= weight(&result);
+    if !refused {
+        // It can only be sent again as backfill, which has no traces.
+        result.trace = None;
+        *bytes += weight(&result);
         acked.push_back(AckedResult::new(result, now));
     }
 }
