@@ -8,7 +8,7 @@
 //! | happens                            | follows                                              |
 //! |------------------------------------|------------------------------------------------------|
 //! | a result answers a `CheckNow`, or says something new | all that waits is sent at once     |
-//! | another result                     | sent in a batch of [`BATCH_MAX`], or after [`BATCH_WAIT`] |
+//! | another result                     | sent in a batch of [`BATCH_MAX`], or after [`BATCH_WAIT`] or [`STEADY_WAIT`] |
 //! | the session breaks                 | all that is not acked waits for Backfill             |
 //! | Welcome                            | vote summary; then Backfill beside the live results  |
 //! | Welcome with another epoch         | what was acked of late goes over Backfill again      |
@@ -61,6 +61,9 @@ use summaries::Summaries;
 pub const BATCH_MAX: usize = 64;
 /// How long a result that says nothing new waits for others.
 pub const BATCH_WAIT: Duration = Duration::from_secs(1);
+/// How long a third or later consecutive Up result may wait instead, up to a quarter of the monitor's
+/// interval. Each batch costs the coordinator one disk sync.
+pub const STEADY_WAIT: Duration = Duration::from_secs(5);
 /// Entries of a vote summary in one message.
 pub const SUMMARY_MAX: usize = 256;
 /// How long an agent waits for Welcome.

@@ -4,6 +4,8 @@
 //! `VIGILMON_BENCH_SECONDS` sets the duration.
 
 use std::fs;
+use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use tempfile::TempDir;
@@ -13,7 +15,7 @@ use vigilmon_tests::up::{Options, Up};
 use crate::installation::{self, APPLY};
 use crate::site::Site;
 use crate::timing::{self, median};
-use crate::usage::{CpuClock, resident, written};
+use crate::usage::{CpuClock, anonymous, device_writes, resident};
 use crate::{given, metrics};
 
 /// The numbers of monitors, and the goals for each.
@@ -36,29 +38,22 @@ pub(crate) fn print() {
     }
     let ids = all.each_mut().map(|up| up.process().id());
     let checks_before = all.each_ref().map(metrics::successful_checks);
-    let written_before = ids.map(written);
     let cpu = CpuClock::measure(ids, span);
 
     println!("\nsmall: `vigilmon up`, one region, every {EVERY}, for {span:?}:");
-    println!("  monitors    memory  % of a core  checks/CPU-s  written/day  written/check  goal");
+    println!("  monitors    memory  anonymous  % of a core  checks/CPU-s  goal");
     for (n, (monitors, goal)) in SIZES.into_iter().enumerate() {
-        let (memory, bytes) = (resident(ids[n]), written(ids[n]) - written_before[n]);
         let checks = (metrics::successful_checks(&all[n]) - checks_before[n]) as f64;
-        let [efficiency, per_check] = match monitors {
-            0 => ["-", "-"].map(str::to_owned),
-            _ => [
-                format!("{:.0}", checks / cpu[n]),
-                format!("{:.0} B", bytes / checks),
-            ],
-        };
         println!(
-            "  {monitors:>8} {memory:>6.1} MB {:>12.3} {efficiency:>13} {:>9.0} MB {per_check:>14}  {goal}",
+            "  {monitors:>8} {:>6.1} MB {:>7.1} MB {:>12.3} {:>13.0}  {goal}",
+            resident(ids[n]),
+            anonymous(ids[n]),
             100.0 * cpu[n] / span.as_secs_f64(),
-            bytes / 1e6 * Duration::from_hours(24).div_duration_f64(span),
+            checks / cpu[n],
         );
     }
 
-    let [.., idle] = &all;
+    let [large, medium, idle] = all;
     let cli = idle.cli();
     let [call, reference] = ["region list", "--version"].map(|line| {
         let run = || drop(ok(&cli, line));
@@ -66,6 +61,27 @@ pub(crate) fn print() {
     });
     println!(
         "  CLI, median of {CLI_RUNS}: `region list` {call:.1?} (goal 20ms), `--version` {reference:.1?}"
+    );
+    drop((large, idle));
+    print_disk_writes(&medium, SIZES[1].0, span);
+}
+
+/// The counters cover the whole device, including the file system's journal and other processes.
+fn print_disk_writes(up: &Up, monitors: usize, span: Duration) {
+    Command::new("sync").status().expect("`sync` is installed");
+    let read = || Some((device_writes(up.folder())?, metrics::successful_checks(up)));
+    let Some((before, checks_before)) = read() else {
+        println!("  disk writes: the target directory is not on a block device");
+        return;
+    };
+    thread::sleep(span);
+    let (after, checks) = read().expect("the device has counters");
+    let [bytes, flushes] = [0, 1].map(|n| after[n] - before[n]);
+    println!(
+        "  disk writes with {monitors} monitors: {:.0} B per check, {:.0} MB per day, {:.2} flushes per second",
+        bytes / (checks - checks_before) as f64,
+        bytes / 1e6 * Duration::from_hours(24).div_duration_f64(span),
+        flushes / span.as_secs_f64(),
     );
 }
 

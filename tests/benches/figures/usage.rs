@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The unit of the system's accounting, on every Linux that we know.
@@ -88,23 +90,31 @@ pub(crate) fn resident(process: u32) -> f64 {
     memory(process, "VmRSS:")
 }
 
+/// The part of [`resident`] that is not mapped from files such as the binary.
+pub(crate) fn anonymous(process: u32) -> f64 {
+    memory(process, "RssAnon:")
+}
+
 /// The most memory that a process ever held, in MB.
 pub(crate) fn peak(process: u32) -> f64 {
     memory(process, "VmHWM:")
 }
 
-/// Bytes that a process has caused to be written to disk, without the file system's journal.
-pub(crate) fn written(process: u32) -> f64 {
-    field(process, "io", "write_bytes:")
+/// The bytes written to the block device that holds `path`, and its cache flushes, by all processes.
+/// `None` if the file system has no block device.
+pub(crate) fn device_writes(path: &Path) -> Option<[f64; 2]> {
+    const SECTOR_BYTES: f64 = 512.0;
+    let device = fs::metadata(path).ok()?.dev();
+    let major = (device >> 8) & 0xfff;
+    let minor = (device & 0xff) | ((device >> 12) & 0xfff00);
+    let stat = fs::read_to_string(format!("/sys/dev/block/{major}:{minor}/stat")).ok()?;
+    let field = |n| stat.split_whitespace().nth(n)?.parse::<f64>().ok();
+    Some([field(6)? * SECTOR_BYTES, field(15)?])
 }
 
 fn memory(process: u32, name: &str) -> f64 {
-    field(process, "status", name) * 1024.0 / 1e6
-}
-
-fn field(process: u32, file: &str, name: &str) -> f64 {
-    let text = fs::read_to_string(format!("/proc/{process}/{file}")).expect("it runs");
+    let text = fs::read_to_string(format!("/proc/{process}/status")).expect("it runs");
     let line = text.lines().find_map(|line| line.strip_prefix(name));
-    let number = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
-    number.expect("a running process has this field")
+    let kibibytes = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
+    kibibytes.expect("a running process has this field") * 1024.0 / 1e6
 }

@@ -123,10 +123,6 @@ impl Held {
         self.monitors.get(&monitor)
     }
 
-    pub(super) fn contains(&self, monitor: MonitorId) -> bool {
-        self.monitors.contains_key(&monitor)
-    }
-
     /// What is rejected of all that is held, as far as one message takes it.
     pub(super) fn rejects(&self) -> Vec<Reject> {
         self.rejected.values().take(REJECTS_MAX).cloned().collect()

@@ -1,33 +1,47 @@
 //! The agent's side of results: what goes at once, what waits, what goes over Backfill.
 
-use super::link::{BACKFILL_RETRY, Backfill, Link};
+use super::link::{BACKFILL_RETRY, Backfill, Link, Up};
 use super::reconnect::fraction_of;
 use super::result_queue::ResultQueue;
-use super::{AgentEnd, BATCH_MAX, BATCH_WAIT, Effect};
+use super::summaries::Urgency;
+use super::{AgentEnd, BATCH_MAX, BATCH_WAIT, Effect, STEADY_WAIT};
 use crate::result::{CheckResult, Run};
+use crate::session::assignment::Assigned;
 use crate::session::messages::{Ack, AgentMessage, Batch, Gap};
 use crate::time::Time;
+
+impl Up {
+    fn flush_by(&mut self, deadline: Time) {
+        self.flush_at = Some(self.flush_at.map_or(deadline, |at| at.min(deadline)));
+    }
+}
 
 impl AgentEnd {
     pub(super) fn missed(&mut self, gap: Gap, now: Time) {
         self.retained.note_gap(gap);
         if let Link::Up(up) = &mut self.link {
-            up.flush_at.get_or_insert(now + BATCH_WAIT);
+            up.flush_by(now + BATCH_WAIT);
         }
     }
 
     pub(super) fn produced(&mut self, result: CheckResult, now: Time, out: &mut Vec<Effect>) {
         // A run that ends after its monitor was unassigned is of no use to anybody.
-        if !self.held.contains(result.monitor) {
+        let Some(assigned) = self.held.get(result.monitor) else {
             return;
-        }
-        let says_new = self.summaries.note(&result);
-        let urgent = says_new || matches!(result.run, Run::Asked { .. });
+        };
+        let urgency = self.summaries.note(&result);
+        let wait = match (urgency, assigned) {
+            (Urgency::Steady, Assigned::Known(it)) => {
+                (it.interval / 4).clamp(BATCH_WAIT, STEADY_WAIT)
+            }
+            _ => BATCH_WAIT,
+        };
+        let urgent = urgency == Urgency::Changed || matches!(result.run, Run::Asked { .. });
         let in_session = self.is_connected();
         self.retained.keep(result, in_session, now);
         if let Link::Up(up) = &mut self.link {
             up.urgent |= urgent;
-            up.flush_at.get_or_insert(now + BATCH_WAIT);
+            up.flush_by(now + wait);
         }
         self.flush(now, out);
     }

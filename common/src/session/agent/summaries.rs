@@ -20,7 +20,19 @@ pub(super) struct Summaries {
 struct Known {
     meaning: Meaning,
     last: (OutcomeKind, Option<ReasonCode>),
+    /// The number of consecutive Up results.
+    ups: u8,
     newest: Option<Newest>,
+}
+
+/// How soon the coordinator needs a result.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Urgency {
+    /// It differs from the previous result, or is a first result that is not Up.
+    Changed,
+    Repeated,
+    /// It follows at least two Up results and is Up too.
+    Steady,
 }
 
 /// The newest conclusive result and its run of like ones.
@@ -34,9 +46,8 @@ struct Newest {
 }
 
 impl Summaries {
-    /// Takes a result in; whether it says something else than the one before, or is a first one
-    /// that is not Up.
-    pub(super) fn note(&mut self, result: &CheckResult) -> bool {
+    /// Records a result.
+    pub(super) fn note(&mut self, result: &CheckResult) -> Urgency {
         let said = (
             result.outcome.kind(),
             result.outcome.reason().map(|r| r.code),
@@ -44,10 +55,12 @@ impl Summaries {
         let known = self.known.entry(result.monitor).or_insert(Known {
             meaning: result.meaning,
             last: (OutcomeKind::Up, None),
+            ups: 0,
             newest: None,
         });
         if known.meaning != result.meaning {
             known.meaning = result.meaning;
+            known.ups = 0;
             known.newest = None;
         }
         let changed = known.last != said;
@@ -55,7 +68,15 @@ impl Summaries {
         if result.outcome.is_conclusive() {
             known.count(result);
         }
-        changed
+        known.ups = match result.outcome {
+            Outcome::Up => known.ups.saturating_add(1),
+            Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => 0,
+        };
+        match known.ups {
+            _ if changed => Urgency::Changed,
+            0..=2 => Urgency::Repeated,
+            _ => Urgency::Steady,
+        }
     }
 
     /// Monitors that are checked here no longer.

@@ -17,6 +17,41 @@ fn news_goes_at_once_and_the_rest_in_batches() {
 }
 
 #[test]
+fn a_steady_up_result_waits_longer_but_delays_no_other_result() {
+    let mut bench = Bench::up();
+    for second in [1, 2] {
+        bench.produce(1, Outcome::Up, at(second));
+        assert_eq!(batches(&bench.on(Input::Tick, at(second + 1))).len(), 1);
+    }
+    bench.produce(1, Outcome::Up, at(3));
+    assert_eq!(batches(&bench.on(Input::Tick, at(7))), []);
+    assert_eq!(batches(&bench.on(Input::Tick, at(8))), [(3, 1)]);
+
+    bench.produce(1, Outcome::Up, at(9));
+    bench.produce(2, Outcome::Up, at(9));
+    assert_eq!(batches(&bench.on(Input::Tick, at(10))), [(4, 2)]);
+
+    bench.produce(1, Outcome::Up, at(11));
+    assert_eq!(batches(&bench.produce(1, down(), at(11))), [(6, 2)]);
+}
+
+#[test]
+fn a_steady_up_result_waits_a_quarter_of_a_short_interval() {
+    let mut bench = Bench::up();
+    let Assigned::Known(mut frequent) = assigned(1, 1) else {
+        unreachable!()
+    };
+    frequent.interval = Duration::from_secs(8);
+    bench.hold(&[frequent.into()], at(0));
+    bench.produce(1, Outcome::Up, at(1));
+    bench.produce(1, Outcome::Up, at(1));
+    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(1, 2)]);
+    bench.produce(1, Outcome::Up, at(2));
+    assert_eq!(batches(&bench.on(Input::Tick, at(3))), []);
+    assert_eq!(batches(&bench.on(Input::Tick, at(4))), [(3, 1)]);
+}
+
+#[test]
 fn sixty_four_results_do_not_wait_for_the_second() {
     let mut bench = Bench::up();
     let sent: Vec<_> = (0..70)
