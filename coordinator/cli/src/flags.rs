@@ -5,7 +5,7 @@
 //! that has the flag. One that this kind does not have is an error like others.
 
 use std::any::Any;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::marker::PhantomData;
 use std::path::Path;
 use std::time::Duration;
@@ -173,7 +173,8 @@ impl<M> Kind<M> {
 
     /// Whether this flag chooses it.
     fn is_chosen_by(&self, id: &str) -> bool {
-        self.name == id.replace('-', "_") && self.key(id).is_some()
+        let underscored = id.chars().map(|c| if c == '-' { '_' } else { c });
+        self.name.chars().eq(underscored) && self.key(id).is_some()
     }
 
     /// The flag that chooses it.
@@ -187,13 +188,12 @@ fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag
     let keys = M::TABLES.iter().flat_map(|table| table.keys);
     let keys = keys.chain(kinds::<M>().flat_map(|kind| kind.table.keys));
     let all = keys.filter_map(|key| Some((key, key.flag.as_ref()?)));
-    let mut once: Vec<(&Key<M>, &Flag)> = Vec::new();
-    for (key, flag) in all {
-        if once.iter().all(|(_, known)| known.id() != flag.id()) {
-            once.push((key, flag));
-        }
-    }
-    once.sort_by_key(|(_, flag)| !kinds::<M>().any(|kind| kind.is_chosen_by(flag.id())));
+    let mut seen = HashSet::new();
+    let mut once: Vec<_> = all.filter(|(_, flag)| seen.insert(flag.id())).collect();
+    once.sort_by_cached_key(|(_, flag)| {
+        let id = flag.id();
+        !kinds::<M>().any(|kind| kind.is_chosen_by(id))
+    });
     once.into_iter()
 }
 
