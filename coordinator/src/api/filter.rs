@@ -1,7 +1,6 @@
 //! Which monitors or heartbeats a list has, where not all are wanted.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::has_labels;
@@ -35,23 +34,23 @@ impl Filter {
         Ok(Self { statuses, labels })
     }
 
-    /// The monitors and heartbeats that have the labels. `None` if the filter has no labels.
-    pub(super) fn labeled(&self, directory: &Directory) -> Option<Arc<Labeled>> {
-        (!self.labels.is_empty()).then(|| directory.labeled(&self.labels))
-    }
-
-    /// Counts those of `labeled` that have one of the statuses. `None` if the filter has no statuses.
-    ///
-    /// Statuses change too often to cache the count, and this scan is fast next to building a page.
-    pub(super) fn count_by_status(
+    /// Counts the matches among `statuses`, which has all monitors or all heartbeats. `labeled_count`
+    /// selects the cached count of that type. Returns `None` if the filter is empty.
+    pub(super) fn count(
         &self,
-        labeled: Option<&Labeled>,
+        directory: &Directory,
         statuses: impl Iterator<Item = (MonitorId, i32)>,
+        labeled_count: fn(&Labeled) -> usize,
     ) -> Option<usize> {
-        let matching = statuses.filter(|(id, status)| {
-            self.statuses.contains(status) && labeled.is_none_or(|it| it.ids.contains(id))
-        });
-        (!self.statuses.is_empty()).then(|| matching.count())
+        let labeled = (!self.labels.is_empty()).then(|| directory.labeled(&self.labels));
+        if self.statuses.is_empty() {
+            return labeled.as_deref().map(labeled_count);
+        }
+        // Statuses change too often to cache their counts.
+        let has_labels = |id| labeled.as_ref().is_none_or(|it| it.ids.contains(&id));
+        let matching =
+            statuses.filter(|(id, status)| self.statuses.contains(status) && has_labels(*id));
+        Some(matching.count())
     }
 
     /// Whether one with these labels is wanted. Its status is asked for only where it matters.

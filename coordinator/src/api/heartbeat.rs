@@ -32,11 +32,9 @@ pub(crate) async fn list(
         };
         let later = directory.heartbeats_after(page.after()).filter(takes);
         let found: Vec<_> = later.take(page.limit()).cloned().collect();
-        let labeled = filter.labeled(&directory);
         let all = statuses.iter();
         let all = all.map(|(id, it)| (*id, v1::HeartbeatStatus::from(it.status).into()));
-        let total = filter.count_by_status(labeled.as_deref(), all);
-        let total = total.or(labeled.map(|it| it.heartbeat_count));
+        let total = filter.count(&directory, all, |labeled| labeled.heartbeat_count);
         (found, total.unwrap_or(directory.heartbeat_count()))
     };
     let ids: Vec<MonitorId> = found.iter().map(|heartbeat| heartbeat.id).collect();

@@ -46,11 +46,9 @@ pub(crate) async fn list(
             |one: &&Arc<Monitor>| filter.takes(&one.spec.labels, || status(one.id).map(i32::from));
         let later = directory.monitors_after(page.after()).filter(takes);
         let found: Vec<_> = later.skip(skip).take(page.limit()).cloned().collect();
-        let labeled = filter.labeled(&directory);
         let all = statuses.iter();
         let all = all.map(|(id, it)| (*id, v1::MonitorStatus::from(it.status).into()));
-        let total = filter.count_by_status(labeled.as_deref(), all);
-        let total = total.or(labeled.map(|it| it.monitor_count));
+        let total = filter.count(&directory, all, |labeled| labeled.monitor_count);
         (found, total.unwrap_or(directory.monitor_count()))
     };
     let ids: Vec<MonitorId> = found.iter().map(|monitor| monitor.id).collect();

@@ -1,7 +1,6 @@
 //! The list of incidents, and the rows in which other pages show some: the newest first, and before
 //! them on the first page what is open, however old it is.
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -135,7 +134,6 @@ pub(super) async fn page(
         open.retain(|one| any_state.matches(one));
         open_count = Some(open.len());
         open.retain(|one| place.is_none() && filter.accepts(one.status));
-        open.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
         // These filters can read the whole history.
         if !filter.labels.is_empty() || filter.since.is_some() || filter.until.is_some() {
             let path = view.path(params.one("behind"));
