@@ -223,6 +223,7 @@ impl<P: Probe> Runner<P> {
             Turn::Stop => {
                 info!(running = self.underway.len(), "stopping");
                 self.stopping = Some(self.clock.now().monotonic);
+                self.session.stop(self.clock.now().wall);
                 // The service manager may kill the process before it has finished stopping.
                 if let Some(storage) = &mut self.storage {
                     storage.expedite();

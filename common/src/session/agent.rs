@@ -61,8 +61,8 @@ use summaries::Summaries;
 pub const BATCH_MAX: usize = 64;
 /// How long a result that says nothing new waits for others.
 pub const BATCH_WAIT: Duration = Duration::from_secs(1);
-/// How long a third or later consecutive Up result may wait instead, up to a quarter of the monitor's
-/// interval. Each batch costs the coordinator one disk sync.
+/// How long the result of a steadily healthy monitor may wait instead, up to a quarter of its interval.
+/// Each batch costs the coordinator one disk sync.
 pub const STEADY_WAIT: Duration = Duration::from_secs(5);
 /// Entries of a vote summary in one message.
 pub const SUMMARY_MAX: usize = 256;
@@ -180,6 +180,7 @@ pub struct AgentEnd {
     contact: Contact,
     /// A saved assignment that has been neither applied nor superseded.
     fallback: Option<SavedAssignment>,
+    is_stopping: bool,
 }
 
 impl AgentEnd {
@@ -199,6 +200,7 @@ impl AgentEnd {
             away_since: Some(now),
             contact: Contact::Expected,
             fallback: None,
+            is_stopping: false,
         }
     }
 

@@ -145,6 +145,7 @@ impl Agent {
         self.sim.trace(format_args!("a{} shuts down", self.number));
         self.sim.count("graceful shutdowns");
         self.is_stopping = true;
+        self.session.stop(self.wall());
         while !self.underway.is_empty() && self.sim.now() < began + CHECKS_END_WITHIN {
             self.step(began + CHECKS_END_WITHIN).await;
         }

@@ -17,6 +17,14 @@ impl Up {
 }
 
 impl AgentEnd {
+    /// Stops collecting results into batches, because the agent is shutting down.
+    pub fn stop(&mut self, now: Time) {
+        self.is_stopping = true;
+        if let Link::Up(up) = &mut self.link {
+            up.flush_by(now);
+        }
+    }
+
     pub(super) fn missed(&mut self, gap: Gap, now: Time) {
         self.retained.note_gap(gap);
         if let Link::Up(up) = &mut self.link {
@@ -40,7 +48,7 @@ impl AgentEnd {
         let in_session = self.is_connected();
         self.retained.keep(result, in_session, now);
         if let Link::Up(up) = &mut self.link {
-            up.urgent |= urgent;
+            up.urgent |= urgent || self.is_stopping;
             up.flush_by(now + wait);
         }
         self.flush(now, out);

@@ -229,7 +229,7 @@ fn settle(
 ) {
     *bytes -= weight(&result);
     if !refused {
-        // It can only be sent again as backfill, which has no traces.
+        // It can only be sent again as backfill, which needs no trace.
         result.trace = None;
         *bytes += weight(&result);
         acked.push_back(AckedResult::new(result, now));

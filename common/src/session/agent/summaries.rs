@@ -21,7 +21,7 @@ struct Known {
     meaning: Meaning,
     last: (OutcomeKind, Option<ReasonCode>),
     /// The number of consecutive Up results.
-    ups: u8,
+    ups: u16,
     newest: Option<Newest>,
 }
 
@@ -31,7 +31,7 @@ pub(super) enum Urgency {
     /// It differs from the previous result, or is a first result that is not Up.
     Changed,
     Repeated,
-    /// It follows at least two Up results and is Up too.
+    /// It is Up, after so many Up results that it is not expected to change a vote.
     Steady,
 }
 
@@ -72,10 +72,10 @@ impl Summaries {
             Outcome::Up => known.ups.saturating_add(1),
             Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => 0,
         };
-        match known.ups {
-            _ if changed => Urgency::Changed,
-            0..=2 => Urgency::Repeated,
-            _ => Urgency::Steady,
+        match changed {
+            true => Urgency::Changed,
+            false if known.is_steady() => Urgency::Steady,
+            false => Urgency::Repeated,
         }
     }
 
@@ -102,6 +102,16 @@ impl Summaries {
 }
 
 impl Known {
+    /// Leaving the degraded state takes two results. A recovery takes the monitor's `successes`, of
+    /// which the agent knows only the maximum.
+    fn is_steady(&self) -> bool {
+        let has_failed = self
+            .newest
+            .as_ref()
+            .is_some_and(|it| it.other_started.is_some());
+        self.ups > if has_failed { u8::MAX.into() } else { 2 }
+    }
+
     fn count(&mut self, result: &CheckResult) {
         let started = result.started;
         let Some(newest) = &mut self.newest else {

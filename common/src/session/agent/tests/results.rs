@@ -36,6 +36,31 @@ fn a_steady_up_result_waits_longer_but_delays_no_other_result() {
 }
 
 #[test]
+fn the_results_of_a_recovery_do_not_wait_longer() {
+    let mut bench = Bench::up();
+    bench.produce(1, down(), at(1));
+    bench.produce(1, Outcome::Up, at(2));
+    for second in 3..10 {
+        bench.produce(1, Outcome::Up, at(second));
+        assert_eq!(batches(&bench.on(Input::Tick, at(second + 1))).len(), 1);
+    }
+}
+
+#[test]
+fn a_stopping_agent_sends_steady_results_immediately() {
+    let mut bench = Bench::up();
+    for _ in 0..2 {
+        bench.produce(1, Outcome::Up, at(1));
+    }
+    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(1, 2)]);
+    assert_eq!(batches(&bench.produce(1, Outcome::Up, at(2))), []);
+    bench.end.stop(at(2));
+    assert_eq!(bench.end.next_wake(), Some(at(2)));
+    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(3, 1)]);
+    assert_eq!(batches(&bench.produce(1, Outcome::Up, at(3))), [(4, 1)]);
+}
+
+#[test]
 fn a_steady_up_result_waits_a_quarter_of_a_short_interval() {
     let mut bench = Bench::up();
     let Assigned::Known(mut frequent) = assigned(1, 1) else {
