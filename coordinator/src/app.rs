@@ -29,6 +29,7 @@ mod disk;
 mod election;
 mod embedded;
 mod listeners;
+mod memory;
 mod process;
 mod provision;
 pub(crate) mod site;

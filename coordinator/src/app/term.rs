@@ -254,6 +254,7 @@ impl Term {
             );
             self.streams.spawn("alive URL", Policy::Critical, run);
         }
+        self.spawn("memory release", super::memory::release_periodically());
         let reporter = engine.clone();
         self.spawn(
             "outage report",

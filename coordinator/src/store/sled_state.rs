@@ -32,7 +32,7 @@ use super::record::Seal;
 use super::record::state::{Write, commit_key, first_write, read_number};
 use super::{CommitNo, Entry};
 
-/// The engine keeps the state in memory, so only writes use the cache.
+/// The engine keeps the state in memory, so reads are rare.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 /// Largest stored value: twenty of them, with their keys, stay below 128 KiB.
 const VALUE_MAX: usize = 6 * 1024;
@@ -179,11 +179,12 @@ impl Sled {
     }
 
     fn write(&mut self, writes: Vec<(Vec<u8>, Option<Vec<u8>>)>) -> Result<(), Cause> {
-        let mut batch = sled::Batch::default();
+        let (mut batch, count) = (sled::Batch::default(), writes.len());
         for (key, value) in writes {
             self.put(&mut batch, key, value.as_deref());
         }
         self.db.apply_batch(batch).map_err(cause)?;
+        collect_garbage(count);
         self.sync()
     }
 
@@ -235,6 +236,15 @@ impl Sled {
             value.extend_from_slice(&part.ok_or_else(cut)?);
         }
         Ok(value)
+    }
+}
+
+/// Frees the copies of nodes that a batch has replaced, several kB per write. sled would free them a
+/// few at a time during later operations.
+fn collect_garbage(writes: usize) {
+    // Each flush frees up to eight groups of objects, and a write creates at most about one group.
+    for _ in 0..writes / 4 {
+        crossbeam_epoch::pin().flush();
     }
 }
 
