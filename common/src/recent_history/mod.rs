@@ -130,7 +130,7 @@ pub fn truncate(reason: &str, max: usize) -> Cow<'_, str> {
 }
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-#[repr(C, packed)]
+#[repr(C, packed)] // 5 bytes instead of 8, for each segment of each monitor.
 struct Slot {
     state: SegmentState,
     /// The response time. It saturates at 71 minutes; zero means none.

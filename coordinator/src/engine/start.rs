@@ -119,13 +119,13 @@ pub(crate) async fn start_from(
             .send(ShardMessage::Quarantined(quarantined.clone()))
             .await?;
     }
-    // A crash can leave an incident open after a pause or an edit. The other monitors are evaluated
-    // with the status of their agents.
-    let needs_saving = |monitor: &&Arc<Monitor>| {
+    // `Saved` repairs an incident that a crash left open, and evaluates monitors that receive no
+    // agent status.
+    let needs_saved_input = |monitor: &&Arc<Monitor>| {
         let durable = state.durables.get(&monitor.id);
         durable.is_some_and(|it| it.incidents.open.is_some()) || !assignments.has_agent(monitor.id)
     };
-    let saved = monitors.iter().filter(needs_saving).cloned().collect();
+    let saved = monitors.iter().filter(needs_saved_input).cloned().collect();
     send_initial_inputs(&senders, statuses, saved).await?;
     replay(&context, &senders, &state).await?;
 

@@ -97,7 +97,7 @@ pub struct Opened {
 }
 
 /// Opens both stores of a data folder, or makes them; `fresh` is the epoch of new ones. A state
-/// that is damaged is left as it was found.
+/// that is damaged is left as it was found, but the history may have been recovered by then.
 ///
 /// # Errors
 /// A store is damaged, was written by another version, or the disk is full.
