@@ -67,6 +67,14 @@ pub(crate) fn print(taken_in: f64) {
             "  {:>8.0} MB for a month of {MONTH} days",
             size as f64 / 1e6 * f64::from(MONTH) / f64::from(DAYS)
         );
+        let before = history.size().await.expect("it is there");
+        let dropped = history.drop_before(end + DAY * 60).await;
+        dropped.expect("it is there");
+        let size = before - history.size().await.expect("it is there");
+        println!(
+            "  {:>8.0} bytes per raw result",
+            size as f64 / results as f64
+        );
         history.close().await.expect("it is there");
     });
 }
