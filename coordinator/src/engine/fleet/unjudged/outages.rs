@@ -10,7 +10,7 @@ use vigilmon_common::fleet::unjudged::outages::{self, Condition};
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel, Scope, Subject};
 use vigilmon_common::monitor::{Monitor, Severity};
-use vigilmon_common::name::Region;
+use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::matching::{About, Case};
 use vigilmon_common::notify::plan::outage_recipients;
 use vigilmon_common::outcome::ReasonCode;
@@ -248,13 +248,16 @@ fn outage_candidates(
 ) -> BTreeMap<String, Arc<Monitor>> {
     let directory = project.directory.read();
     let statuses = project.statuses.read();
-    let is_candidate = |monitor: &&Arc<Monitor>| {
-        let status = statuses.get(&monitor.id);
-        status.is_some_and(|summary| summary.status == Status::Unknown && summary.failing)
-            || reported.contains(monitor.spec.name.as_str())
-    };
-    let candidates = directory.monitors().filter(is_candidate);
-    candidates
+    // This runs every few seconds. Scanning the statuses avoids two lookups per monitor.
+    let failing = statuses
+        .iter()
+        .filter(|(_, it)| it.status == Status::Unknown && it.failing)
+        .filter_map(|(id, _)| directory.monitor_by_id(*id));
+    let reported = reported
+        .iter()
+        .filter_map(|name| directory.monitor_named(&Name::parse(name).ok()?));
+    failing
+        .chain(reported)
         .map(|monitor| (monitor.spec.name.to_string(), Arc::clone(monitor)))
         .collect()
 }
