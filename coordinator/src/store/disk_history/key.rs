@@ -60,11 +60,6 @@ pub(super) fn chunk_no(key: &[u8]) -> Option<HistoryNo> {
     Some(HistoryNo(u64::from_be_bytes(key.try_into().ok()?)))
 }
 
-/// What all keys of a monitor's blocks of a day begin with.
-pub(super) fn blocks(monitor: MonitorId) -> Vec<u8> {
-    Key::new().monitor(monitor).done()
-}
-
 /// A block: what an agent saw of a monitor in an hour of the day, as far as one sealing took it.
 pub(super) fn block(monitor: MonitorId, hour: u8, agent: AgentId, first: HistoryNo) -> Vec<u8> {
     let hour_of = Key::new().monitor(monitor).bytes(&[hour]);

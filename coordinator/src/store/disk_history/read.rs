@@ -10,7 +10,7 @@ use vigilmon_common::time::Time;
 
 use super::key;
 use crate::store::error::Cause;
-use crate::store::history::{day_of, deduplicate, hour_of_day};
+use crate::store::history::{deduplicate, hour_of_day};
 use crate::store::record::{self, Invalid, Stored, results};
 use crate::store::tables::{Table, Tables};
 use crate::store::{
@@ -57,9 +57,7 @@ pub(super) fn results(
 ) -> Result<Vec<RegionResult>, Cause> {
     // The log before the blocks: what is sealed meanwhile is met twice rather than never.
     let mut found = logged(tables, query)?;
-    let mut days = tables.days();
-    days.retain(|day| (day_of(query.from)..=day_of(query.to)).contains(day));
-    for day in days.into_iter().rev() {
+    for day in tables.days().into_iter().rev() {
         if sealed(tables, query, day, &mut found)?.is_break() {
             break;
         }
@@ -84,18 +82,21 @@ pub(super) fn recorded_results(
     };
     // The log comes first, so that what is sealed meanwhile is found twice rather than never.
     scan(Table::Log, (&[], key::END))?;
-    let last = query.to.as_millis().saturating_sub(1);
     for day in tables.days() {
-        let from = query.from.as_millis().max(day * DAY_MILLIS);
-        let to = last.min((day + 1) * DAY_MILLIS - 1);
-        if from <= to {
-            let blocks =
-                |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
-            scan(Table::Day(day), (&blocks(from), &key::behind(&blocks(to))))?;
+        if let Some((from, to)) = block_range(query, day) {
+            scan(Table::Day(day), (&from, &to))?;
         }
     }
     deduplicate(&mut found);
     Ok(found)
+}
+
+/// The key range of a day's blocks in the hours of the query. `None` if the query excludes the day.
+fn block_range(query: &ResultQuery, day: i64) -> Option<(Vec<u8>, Vec<u8>)> {
+    let first = query.from.as_millis().max(day * DAY_MILLIS);
+    let end = query.to.as_millis().min((day + 1) * DAY_MILLIS);
+    let blocks = |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
+    (first < end).then(|| (blocks(first), key::behind(&blocks(end - 1))))
 }
 
 /// The head of a group or a block, if it can contain results of the query.
@@ -130,11 +131,12 @@ fn sealed(
     day: i64,
     found: &mut Vec<RegionResult>,
 ) -> Result<ControlFlow<()>, Cause> {
-    let prefix = key::blocks(query.monitor);
-    let range = (prefix.as_slice(), &*key::behind(&prefix));
+    let Some((from, to)) = block_range(query, day) else {
+        return Ok(Continue(()));
+    };
     let mut newer = None;
     let mut verdict = Continue(());
-    tables.scan(Table::Day(day), range, true, |key, value| {
+    tables.scan(Table::Day(day), (&from, &to), true, |key, value| {
         let hour =
             key::block_hour(key).ok_or_else(|| Cause::new("a result block has no timestamp"))?;
         if newer.is_some_and(|newer| newer != hour) {

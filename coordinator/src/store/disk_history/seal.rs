@@ -1,8 +1,8 @@
 //! Sealing: groups of results become blocks of one monitor, hour and agent.
 //!
-//! A pass takes groups from the oldest on, sorts them in parts that fit the memory, writes a block
-//! for each monitor, hour and agent, and last takes the groups out of the log. Stopped in between
-//! it has only written blocks that the next pass, which begins with the same group, writes again.
+//! A pass partitions the results of the oldest groups by monitor. It then sorts each
+//! partition, writes its blocks, and finally deletes the groups from the log. After an interruption, the
+//! next pass starts with the same group and overwrites the same blocks.
 //! Backfilled results get separate blocks, because a policy simulation must not count them as votes.
 
 use std::ops::ControlFlow::{Break, Continue};
@@ -18,10 +18,13 @@ use crate::store::record::results;
 use crate::store::tables::{Put, Table, Tables};
 use crate::store::{HistoryNo, RegionResult, SEAL_AGE};
 
-/// Most results of one pass.
-const PASS_MAX: usize = 1_000_000;
-/// About how many results are in memory at once.
-const PART_MAX: usize = 100_000;
+/// A pass ends at this many results, or once its groups have [`PASS_BYTES`].
+const PASS_RESULTS: usize = 1_000_000;
+const PASS_BYTES: usize = 48 * 1024 * 1024;
+/// The approximate number of results in a partition.
+const PARTITION_RESULTS: usize = 4096;
+/// The number of results that a partition encodes together.
+const CHUNK_RESULTS: usize = 64;
 
 /// The number up to which groups were sealed.
 pub(super) fn sealed(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
@@ -38,13 +41,10 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
         let Some(last) = pass.last else {
             return Ok(taken);
         };
-        let parts = pass.results.div_ceil(PART_MAX).clamp(1, 256);
-        for part in 0..parts {
-            let (live, back_filled) = read_part(tables, first, last, part, parts)?;
-            write_blocks(tables, live, false, first, now)?;
-            if !back_filled.is_empty() {
-                write_blocks(tables, back_filled, true, first, now)?;
-            }
+        let count = pass.results.div_ceil(PARTITION_RESULTS).clamp(1, 256);
+        for [live, back_filled] in partition(tables, first, last, count)? {
+            write_blocks(tables, live.decode()?, false, first, now)?;
+            write_blocks(tables, back_filled.decode()?, true, first, now)?;
         }
         let mut puts: Vec<Put> = Vec::with_capacity(pass.groups.len() + 1);
         puts.extend(pass.groups.into_iter().map(|key| (Table::Log, key, None)));
@@ -60,6 +60,7 @@ struct Pass {
     groups: Vec<Vec<u8>>,
     last: Option<HistoryNo>,
     results: usize,
+    bytes: usize,
 }
 
 fn choose(
@@ -75,44 +76,67 @@ fn choose(
     );
     tables.scan(Table::Log, range, false, |key, value| {
         let head = results::Head::read(value).map_err(unreadable("result group"))?;
-        if head.latest + SEAL_AGE > now || pass.results >= PASS_MAX {
+        let is_full = pass.results >= PASS_RESULTS || pass.bytes >= PASS_BYTES;
+        if head.latest + SEAL_AGE > now || is_full {
             return Ok(Break(()));
         }
         pass.last = key::chunk_no(key);
         pass.groups.push(key.to_vec());
         pass.results += head.count;
+        pass.bytes += value.len();
         Ok(Continue(()))
     })?;
     Ok(pass)
 }
 
-/// The live and the backfilled results of the monitors that belong to a part.
-fn read_part(
+/// The results of some monitors. They are kept encoded, which takes a fraction of the memory.
+#[derive(Clone, Default)]
+struct Partition {
+    chunks: Vec<Vec<u8>>,
+    rest: Vec<RegionResult>,
+}
+
+impl Partition {
+    fn push(&mut self, result: RegionResult) {
+        self.rest.push(result);
+        if self.rest.len() == CHUNK_RESULTS {
+            self.chunks.push(results::encode(self.rest.iter()));
+            self.rest.clear();
+        }
+    }
+
+    fn decode(self) -> Result<Vec<RegionResult>, Cause> {
+        let mut all = Vec::with_capacity(self.chunks.len() * CHUNK_RESULTS + self.rest.len());
+        for chunk in self.chunks {
+            all.extend(results::decode(&chunk).map_err(unreadable("result group"))?);
+        }
+        all.extend(self.rest);
+        Ok(all)
+    }
+}
+
+/// Divides the monitors into `count` sets, and returns the live and the backfilled results of each.
+fn partition(
     tables: &dyn Tables,
     first: HistoryNo,
     last: HistoryNo,
-    part: usize,
-    parts: usize,
-) -> Result<(Vec<RegionResult>, Vec<RegionResult>), Cause> {
-    let (mut live, mut back_filled) = (Vec::new(), Vec::new());
+    count: usize,
+) -> Result<Vec<[Partition; 2]>, Cause> {
+    let mut partitions = vec![<[Partition; 2]>::default(); count];
     let range = (
         &*key::chunk(first),
         &*key::chunk(HistoryNo(last.0.saturating_add(1))),
     );
     tables.scan(Table::Log, range, false, |_, value| {
-        let own = results::decode_where(value, |monitor| {
-            // The last byte of an id is random.
-            usize::from(monitor.as_bytes()[15]) % parts == part
-        });
         let head = results::Head::read(value).map_err(unreadable("result group"))?;
-        let all = match head.back_filled {
-            true => &mut back_filled,
-            false => &mut live,
-        };
-        all.extend(own.map_err(unreadable("result group"))?);
+        for one in results::decode(value).map_err(unreadable("result group"))? {
+            // The last byte of an ID is random.
+            let index = usize::from(one.result.monitor.as_bytes()[15]) % count;
+            partitions[index][usize::from(head.back_filled)].push(one);
+        }
         Ok(Continue(()))
     })?;
-    Ok((live, back_filled))
+    Ok(partitions)
 }
 
 fn write_blocks(
@@ -122,9 +146,12 @@ fn write_blocks(
     first: HistoryNo,
     now: Time,
 ) -> Result<(), Cause> {
+    if all.is_empty() {
+        return Ok(());
+    }
     let hour = |r: &RegionResult| r.result.started.floor(HOUR);
     let block = |r: &RegionResult| (hour(r), r.result.monitor, r.result.agent);
-    all.sort_by_key(|r| (block(r), r.result.run, r.result.started));
+    all.sort_by_cached_key(|r| (block(r), r.result.run, r.result.started));
     all.dedup_by_key(|r| r.natural_key());
     let mut puts: Vec<Put> = Vec::new();
     for same in all.chunk_by(|a, b| block(a) == block(b)) {

@@ -26,6 +26,8 @@ on_every_engine! {
     a_result_stored_twice_is_read_once
     results_are_newest_first_by_region_time_and_limit
     sealing_changes_no_answer
+    sealing_several_partitions_keeps_every_result
+    a_query_of_sealed_results_respects_hour_and_day_boundaries
     only_what_is_applied_and_old_is_sealed
     a_late_result_joins_those_sealed_before
     days_are_dropped_whole
@@ -79,6 +81,47 @@ async fn backfilled_results_are_distinguished_before_and_after_sealing(bed: &mut
         assert_eq!(found, expected, "sealed: {is_sealed}");
         assert_eq!(read(bed, &query(1)).await.len(), 5);
         history.seal(history.last(), at(200_000)).await.unwrap();
+    }
+}
+
+async fn sealing_several_partitions_keeps_every_result(bed: &mut Bed) {
+    let history = &bed.stores.history;
+    let result = |monitor: u64, minute: u64| match (monitor + minute) % 7 {
+        0 => samples::down(monitor, 1, at(minute * 60)),
+        _ => samples::up(monitor, 2, at(minute * 60)),
+    };
+    for monitor in 0..50 {
+        let group: Vec<_> = (0..201).map(|minute| result(monitor, minute)).collect();
+        history.append(&group[..150]).await.unwrap();
+        history.append_back_filled(&group[150..]).await.unwrap();
+    }
+    history.seal(history.last(), at(90_000)).await.unwrap();
+    assert!(history.replay(HistoryNo(0), 1).await.unwrap().is_empty());
+    for monitor in 0..50 {
+        let expected: Vec<_> = (0..201).rev().map(|it| result(monitor, it)).collect();
+        assert_eq!(read(bed, &query(monitor)).await, expected);
+    }
+}
+
+async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(bed: &mut Bed) {
+    let history = &bed.stores.history;
+    let times = [90_000, 86_401, 86_400, 86_399, 3601, 3600, 3599, 0].map(at);
+    let all = times.map(|time| samples::up(1, 1, time));
+    history.append(&all).await.unwrap();
+    history.seal(history.last(), at(200_000)).await.unwrap();
+    for (from, to) in times
+        .into_iter()
+        .flat_map(|from| times.map(|to| (from, to)))
+    {
+        let in_range = |it: &&RegionResult| (from..to).contains(&it.result.started);
+        let expected: Vec<_> = all.iter().filter(in_range).take(3).cloned().collect();
+        let query = ResultQuery {
+            from,
+            to,
+            limit: 3,
+            ..query(1)
+        };
+        assert_eq!(read(bed, &query).await, expected, "{from} to {to}");
     }
 }
 
