@@ -7,36 +7,49 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use fjall::config::FilterPolicy;
+use fjall::compaction::Leveled;
+use fjall::config::{FilterPolicy, PartitioningPolicy};
 use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
 use super::error::Cause;
 use super::tables::{Put, Show, Table, Tables};
 
-const CACHE_BYTES: u64 = 16 * 1024 * 1024;
+const CACHE_BYTES: u64 = 4 * 1024 * 1024;
+/// Fits in what the listeners leave of 1,024 file descriptors, unlike the default of 900.
+const OPEN_FILES_MAX: usize = 128;
 /// How much is written before the log is cut: the smallest that fjall takes. A start reads it.
 const JOURNAL_BYTES: u64 = 64 * 1024 * 1024;
-/// Write buffer of tables that every result or ping goes through.
-const BUSY_BUFFER_BYTES: u64 = 16 * 1024 * 1024;
-/// Write buffer of the others.
-const QUIET_BUFFER_BYTES: u64 = 2 * 1024 * 1024;
+/// The size of a table's files, in write buffers. Smaller buffers need smaller files, or each compaction
+/// would rewrite more old data for the same amount of new data.
+const BUFFERS_PER_FILE: u64 = 4;
 /// The first worker requeues every compaction in a busy loop until another worker is free. With a
 /// third worker, that is rarely long.
 const WORKERS: usize = 3;
 
 impl Table {
-    fn options(self) -> KeyspaceCreateOptions {
-        let buffer = match self {
-            Self::Log | Self::Day(_) | Self::Pings | Self::PingLog | Self::PingBodies => {
-                BUSY_BUFFER_BYTES
-            }
-            _ => QUIET_BUFFER_BYTES,
+    /// A table uses up to three times this much memory: fjall does not count its own overhead, and
+    /// keeps a flushed buffer until the next flush.
+    const fn write_buffer_bytes(self) -> u64 {
+        let mebibytes = match self {
+            Self::Pings | Self::PingLog | Self::PingBodies => 16,
+            Self::Log | Self::Day(_) => 4,
+            _ => 2,
         };
-        // All reads are ranges, so filters for single keys would only cost.
+        mebibytes * 1024 * 1024
+    }
+
+    /// fjall stores these with the table, so changes apply only to new tables.
+    fn options(self) -> KeyspaceCreateOptions {
+        let buffer = self.write_buffer_bytes();
+        let compaction = Leveled::default().with_table_target_size(buffer * BUFFERS_PER_FILE);
         KeyspaceCreateOptions::default()
             .max_memtable_size(buffer)
+            .compaction_strategy(Arc::new(compaction))
+            // Complete indexes would stay in memory for the first two levels of every day and month.
+            .index_block_partitioning_policy(PartitioningPolicy::all(true))
+            // Nearly all reads are ranges, which cannot use filters.
             .filter_policy(FilterPolicy::disabled())
     }
 }
@@ -62,6 +75,7 @@ impl FjallTables {
     pub(super) fn open(folder: &Path) -> Result<Self, Cause> {
         let db = Database::builder(folder)
             .cache_size(CACHE_BYTES)
+            .max_cached_files(Some(OPEN_FILES_MAX))
             .max_journaling_size(JOURNAL_BYTES)
             // Tables compress what they keep; the journal is short-lived.
             .journal_compression(CompressionType::None)
