@@ -16,6 +16,7 @@
 //!
 //! No transactions, merge operators, `len` or compression: they deadlock, are slow, or clash.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::fs::{self, File};
 use std::path::Path;
@@ -53,6 +54,9 @@ struct Sled {
     parts: HashMap<Vec<u8>, u16>,
     /// Whether a value exceeded [`VALUE_MAX`] when it was opened, or a file was in `blobs/`.
     has_large: bool,
+    /// The first parts of all records, from the scan in [`Self::open`]. They avoid a second scan at
+    /// startup. The first use or write discards them.
+    scanned: Cell<Option<Vec<(sled::IVec, sled::IVec)>>>,
 }
 
 /// Makes an empty store.
@@ -96,9 +100,10 @@ impl Tree for Sled {
     }
 
     fn entries(&self) -> Result<Vec<Entry>, Cause> {
-        let mut entries = Vec::new();
-        for entry in self.db.range(..[PARTS]) {
-            let (key, head) = entry.map_err(cause)?;
+        let scan = || self.db.range(..[PARTS]).collect::<sled::Result<_>>();
+        let heads = self.scanned.take().map_or_else(scan, Ok).map_err(cause)?;
+        let mut entries = Vec::with_capacity(heads.len());
+        for (key, head) in heads {
             entries.push((key.to_vec(), self.join(&key, &head)?));
         }
         Ok(entries)
@@ -164,8 +169,10 @@ impl Sled {
             syncs: Arc::default(),
             parts: HashMap::new(),
             has_large: false,
+            scanned: Cell::default(),
         };
         sled.has_large = fs::read_dir(folder.join(BLOBS))?.next().is_some();
+        let mut heads = Vec::new();
         for entry in sled.db.iter() {
             let (key, value) = entry.map_err(cause)?;
             sled.has_large |= value.len() > VALUE_MAX;
@@ -173,12 +180,16 @@ impl Sled {
                 let record = rest.get(..rest.len().saturating_sub(COUNT_LEN));
                 let record = record.unwrap_or_default().to_vec();
                 *sled.parts.entry(record).or_default() += 1;
+            } else {
+                heads.push((key, value));
             }
         }
+        sled.scanned.set(Some(heads));
         Ok(sled)
     }
 
     fn write(&mut self, writes: Vec<(Vec<u8>, Option<Vec<u8>>)>) -> Result<(), Cause> {
+        self.scanned.take();
         let (mut batch, count) = (sled::Batch::default(), writes.len());
         for (key, value) in writes {
             self.put(&mut batch, key, value.as_deref());
@@ -310,6 +321,14 @@ mod tests {
         }
         sled.serve(&mut [Request::Size(Reply::unheard())]).unwrap();
         assert_eq!(syncs.load(Ordering::Acquire), 3, "reading needs none");
+    }
+
+    #[test]
+    fn a_write_before_the_first_load_is_loaded() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut sled = Sled::open(&folder.path().join("state")).unwrap();
+        sled.write(vec![(vec![0, 1], Some(vec![7]))]).unwrap();
+        assert_eq!(sled.entries().unwrap(), [(vec![0, 1], vec![7])]);
     }
 
     fn blobs(folder: &Path) -> usize {
