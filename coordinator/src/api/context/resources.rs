@@ -31,6 +31,7 @@ impl Resources<'_> {
         pub(crate) fn monitor(reference: &str) -> Option<&Arc<Monitor>>;
         pub(crate) fn monitor_by_id(id: MonitorId) -> Option<&Arc<Monitor>>;
         pub(crate) fn monitors() -> impl Iterator<Item = &Arc<Monitor>>;
+        pub(crate) fn suggested_labels() -> &[String];
         pub(crate) fn catalog() -> Arc<Catalog>;
         pub(crate) fn heartbeat_by_id(id: MonitorId) -> Option<&Arc<Heartbeat>>;
         pub(crate) fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;

@@ -3,8 +3,8 @@
 //! Every page of a filtered list needs the complete set, so the directory caches the latest results
 //! until a monitor or heartbeat changes.
 
-use std::collections::{HashMap, HashSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::has_labels;
@@ -13,6 +13,7 @@ use super::Directory;
 
 /// The number of label filters whose results are cached.
 const CACHED_MAX: usize = 4;
+const SUGGESTIONS_MAX: usize = 200;
 
 /// The monitors and heartbeats that have all labels of a filter.
 #[derive(Debug)]
@@ -23,16 +24,35 @@ pub(crate) struct Labeled {
     pub(crate) heartbeat_count: usize,
 }
 
-/// The cached results, newest first.
 #[derive(Debug, Default)]
-pub(super) struct LabelCache(Mutex<VecDeque<Arc<Labeled>>>);
+pub(super) struct LabelCache {
+    /// Newest first.
+    filters: Mutex<VecDeque<Arc<Labeled>>>,
+    suggestions: OnceLock<Vec<String>>,
+}
 
 impl Directory {
+    /// The first labels in use, sorted, as `key=value`.
+    pub(crate) fn suggested_labels(&self) -> &[String] {
+        self.labeled.suggestions.get_or_init(|| {
+            let monitors = self.monitors.values().flat_map(|it| &it.spec.labels);
+            let heartbeats = self.heartbeats().flat_map(|it| &it.spec.labels);
+            let mut first = BTreeSet::new();
+            for label in monitors.chain(heartbeats) {
+                if first.insert(label) && first.len() > SUGGESTIONS_MAX {
+                    first.pop_last();
+                }
+            }
+            let text = |(key, value)| format!("{key}={value}");
+            first.into_iter().map(text).collect()
+        })
+    }
+
     /// The monitors and heartbeats that have all of `labels`.
     pub(crate) fn labeled(&self, labels: &HashMap<String, String>) -> Arc<Labeled> {
         let mut cache = self
             .labeled
-            .0
+            .filters
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         if let Some(cached) = cache.iter().find(|it| it.labels == *labels) {

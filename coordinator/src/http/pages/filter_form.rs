@@ -1,13 +1,13 @@
 //! The monitor and label inputs of filter forms: their syntax, suggestions and errors.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use vigilmon_common::problem::Problems;
 
 use super::fields::{sentences, watched_names};
 use crate::api::{Resources, Viewer};
 
-/// The most values that a filter suggests. Others can be typed.
+/// The most names that a filter suggests. Others can be typed.
 const SUGGESTIONS_MAX: usize = 200;
 
 /// Parses comma-separated `key=value` pairs. A comma that no `key=` follows is part of the value.
@@ -55,21 +55,6 @@ pub(super) fn watched_name(ctx: &Viewer, reference: &str) -> String {
 
 pub(super) fn suggested_names(directory: &Resources) -> Vec<String> {
     watched_names(directory).take(SUGGESTIONS_MAX).collect()
-}
-
-pub(super) fn suggested_labels(directory: &Resources) -> Vec<String> {
-    let monitors = directory.monitors().flat_map(|one| &one.spec.labels);
-    let heartbeats = directory.heartbeats().flat_map(|one| &one.spec.labels);
-    let mut first = BTreeSet::new();
-    for label in monitors.chain(heartbeats) {
-        if first.insert(label) && first.len() > SUGGESTIONS_MAX {
-            first.pop_last();
-        }
-    }
-    let texts = first
-        .into_iter()
-        .map(|(key, value)| format!("{key}={value}"));
-    texts.collect()
 }
 
 /// The problems with a filter form, for `pages/filters.html`.

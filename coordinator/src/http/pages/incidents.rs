@@ -13,7 +13,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
-use super::filter_form::{FilterErrors, suggested_labels, suggested_names};
+use super::filter_form::{FilterErrors, suggested_names};
 use super::format::{When, lasting};
 use super::params::Params;
 use super::uptime::SPANS as PERIOD_NAMES;
@@ -172,7 +172,7 @@ pub(super) async fn page(
             chips,
             periods: periods.collect(),
             names: suggested_names(&directory),
-            labels: suggested_labels(&directory),
+            labels: directory.suggested_labels().to_vec(),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
             first: place.is_none(),
             after: last.map(|last| view.path(&IncidentPlace::of(last).write())),

@@ -16,7 +16,7 @@ use vigilmon_common::uptime::report::{Month, RETENTION, Totals, worst_first};
 use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
-use super::filter_form::{FilterErrors, parse_labels, suggested_labels};
+use super::filter_form::{FilterErrors, parse_labels};
 use super::format::{When, lasting};
 use super::list::{LONG_PAGE, Pager, Window, contains};
 use super::params::{Params, link};
@@ -249,7 +249,7 @@ pub(super) async fn page(
     let (existing, labels) = {
         let directory = ctx.resources();
         let existing = directory.monitors().count() + directory.heartbeats().count();
-        (existing, suggested_labels(&directory))
+        (existing, directory.suggested_labels().to_vec())
     };
     let is_valid = view.errors.0.is_empty();
     let is_costly = is_valid && (existing > LIVE_MAX || month.span().from < now - IN_MEMORY);
