@@ -1,6 +1,7 @@
 //! The records in memory, their indexes and their lookups.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use super::{Account, AccountChange, Email, Identity, Link, Member, MemberRole, Session};
@@ -93,7 +94,13 @@ impl Accounts {
 
     /// All accounts, sorted by address.
     pub fn all(&self) -> impl Iterator<Item = &Arc<Account>> {
-        self.accounts.values()
+        self.all_after("")
+    }
+
+    /// The part of [`Self::all`] that sorts after `address`.
+    pub fn all_after(&self, address: &str) -> impl Iterator<Item = &Arc<Account>> {
+        let range = (Excluded(Email::bound(address)), Unbounded);
+        self.accounts.range(range).map(|(_, account)| account)
     }
 
     #[must_use]
@@ -123,8 +130,17 @@ impl Accounts {
     /// A project's members and invitations, sorted by address. Expired invitations are included until
     /// they are pruned.
     pub fn members(&self, project: ProjectId) -> impl Iterator<Item = &Member> {
-        let from_project = self.members.range((project, Email::min_value())..);
-        let members = from_project.map(|(_, member)| member);
+        self.members_after(project, "")
+    }
+
+    /// The part of [`Self::members`] that sorts after `address`.
+    pub fn members_after(
+        &self,
+        project: ProjectId,
+        address: &str,
+    ) -> impl Iterator<Item = &Member> {
+        let range = (Excluded((project, Email::bound(address))), Unbounded);
+        let members = self.members.range(range).map(|(_, member)| member);
         members.take_while(move |member| member.project == project)
     }
 

@@ -42,9 +42,9 @@ impl Email {
         Ok(Self(address.ok_or(InvalidEmail)?.into()))
     }
 
-    /// Sorts before every address.
-    pub(super) fn min_value() -> Self {
-        Self("".into())
+    /// A bound for a range of addresses. It need not be a valid address.
+    pub(crate) fn bound(text: &str) -> Self {
+        Self(text.into())
     }
 
     #[must_use]

@@ -259,3 +259,17 @@ fn pruning_deletes_only_expired_records() {
         ]
     );
 }
+
+#[test]
+fn lists_continue_after_any_text() {
+    let mut accounts = joined(password(), true);
+    invite(&mut accounts, OTHER, SECOND_LINK, true);
+    for (after, count) in [("", 1), ("dev@", 1), ("dev@example.com", 0), ("é", 0)] {
+        assert_eq!(accounts.all_after(after).count(), count, "{after}");
+        assert_eq!(
+            accounts.members_after(ACME, after).count(),
+            count,
+            "{after}"
+        );
+    }
+}

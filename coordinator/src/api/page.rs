@@ -117,8 +117,7 @@ impl ByName {
         later.into_iter().cloned().collect()
     }
 
-    /// The page of what [`of`](Self::of) gave, as messages, and the token of the next one; empty
-    /// behind the last.
+    /// Fills the page with sorted `items`. Also returns the next page's token, which is empty on the last page.
     pub(super) fn fill<M: Message>(
         &self,
         items: impl IntoIterator<Item = M>,

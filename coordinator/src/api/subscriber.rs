@@ -21,10 +21,9 @@ pub(crate) async fn list(
     let directory = ctx.directory();
     let all = directory.subscribers(id);
     let matching = all
-        .sorted()
+        .sorted_after(page.after())
         .filter(|it| it.email.as_str().contains(&search));
-    let found = page.of(matching, |it| it.email.as_str());
-    let (subscribers, next_page_token) = page.fill(found.iter().map(to_wire), |it| &it.email);
+    let (subscribers, next_page_token) = page.fill(matching.map(to_wire), |it| &it.email);
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     Ok(v1::ListSubscribersResponse {
         subscribers,

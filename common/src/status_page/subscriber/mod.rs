@@ -169,9 +169,14 @@ impl Subscribers {
 
     /// All subscribers, sorted by address.
     pub fn sorted(&self) -> impl Iterator<Item = &Subscriber> {
+        self.sorted_after("")
+    }
+
+    /// The part of [`Self::sorted`] that sorts after `address`.
+    pub fn sorted_after(&self, address: &str) -> impl Iterator<Item = &Subscriber> {
         self.by_email
-            .values()
-            .filter_map(|&number| self.get(number))
+            .range((Excluded(Email::bound(address)), Unbounded))
+            .filter_map(|(_, &number)| self.get(number))
     }
 
     /// The confirmed subscribers whose number is above `cursor`, in ascending order.

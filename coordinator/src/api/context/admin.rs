@@ -32,6 +32,8 @@ impl Admin {
         limit: usize,
     ) -> Result<Vec<AuditEntry>> {
         let (engine, project) = (self.engine(), self.project_settings().id);
+        // Otherwise, each page would decode all pending records of a large commit.
+        engine.stores().settle().await?;
         Ok(engine.stores().audit_in(project, before, limit).await?)
     }
 
@@ -48,7 +50,7 @@ impl Admin {
     }
 
     delegate! {
-        pub(in crate::api) fn members() -> Vec<Member>;
+        pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
     }
 
     commands! {
@@ -88,7 +90,7 @@ impl Operator {
         pub(in crate::api) fn stores() -> &Stores;
         pub(in crate::api) fn stalled_pages(has_smtp: bool) -> Vec<StalledPage>;
         pub(in crate::api) fn other_projects() -> Vec<ProjectSummary>;
-        pub(in crate::api) fn accounts() -> Vec<Arc<Account>>;
+        pub(in crate::api) fn accounts_after(address: &str, limit: usize) -> Vec<Arc<Account>>;
         pub(in crate::api) fn memberships(email: &Email) -> Vec<(Arc<Project>, MemberRole)>;
     }
 

@@ -34,18 +34,18 @@ impl Handle {
         self.context.accounts.read().role(ProjectId::DEFAULT, email) == Some(MemberRole::Admin)
     }
 
-    /// This project's members and unexpired invitations, sorted by address.
-    #[must_use]
-    pub fn members(&self) -> Vec<Member> {
+    /// Up to `limit` of this project's members and unexpired invitations that sort after `address`.
+    pub(crate) fn members_after(&self, address: &str, limit: usize) -> Vec<Member> {
         let (accounts, now) = (self.context.accounts.read(), self.context.clock.now());
-        let members = accounts.members(self.project.id);
-        members.filter(|it| !it.is_expired(now)).cloned().collect()
+        let members = accounts.members_after(self.project.id, address);
+        let current = members.filter(|it| !it.is_expired(now));
+        current.take(limit).cloned().collect()
     }
 
-    /// All accounts of the installation, sorted by address.
-    #[must_use]
-    pub fn accounts(&self) -> Vec<Arc<Account>> {
-        self.context.accounts.read().all().cloned().collect()
+    /// Up to `limit` of the installation's accounts that sort after `address`.
+    pub(crate) fn accounts_after(&self, address: &str, limit: usize) -> Vec<Arc<Account>> {
+        let accounts = self.context.accounts.read();
+        accounts.all_after(address).take(limit).cloned().collect()
     }
 
     /// Invites an address, and returns the link's secret and the time at which it expires.
