@@ -157,9 +157,14 @@ impl Held {
         });
     }
 
-    pub(super) fn part(&mut self, mut monitors: Vec<Assigned>) -> Result<(), Misfit> {
+    pub(super) fn part(&mut self, monitors: Vec<Assigned>) -> Result<(), Misfit> {
         let staged = self.staged.as_mut().ok_or(Misfit)?;
-        staged.monitors.append(&mut monitors);
+        for item in monitors {
+            // An unchanged monitor keeps the specification that it shares with the scheduler.
+            let held = self.monitors.get(&item.monitor());
+            let unchanged = held.filter(|held| **held == item).cloned();
+            staged.monitors.push(unchanged.unwrap_or(item));
+        }
         if staged.monitors.len() > staged.expected {
             self.staged = None;
             return Err(Misfit);
@@ -184,8 +189,10 @@ impl Held {
             let before = old.get(&item.monitor());
             self.put(item, before, &mut change);
         }
-        let gone = |monitor: &&MonitorId| !self.monitors.contains_key(monitor);
-        change.removes.extend(old.keys().filter(gone));
+        let gone = |monitor: &MonitorId| !self.monitors.contains_key(monitor);
+        change.removes.extend(old.into_keys().filter(gone));
+        // Inserting in order leaves the nodes half empty, whereas collecting fills them.
+        self.monitors = std::mem::take(&mut self.monitors).into_iter().collect();
         let held = |monitor: &MonitorId, _: &mut Reject| self.monitors.contains_key(monitor);
         self.rejected.retain(held);
         Ok(change)

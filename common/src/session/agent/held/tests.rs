@@ -1,4 +1,6 @@
-//! The monitor limit.
+//! The monitor limit, and shared specifications.
+
+use std::sync::Arc;
 
 use super::*;
 use crate::session::testing::{assigned, delta, monitor, position};
@@ -82,4 +84,17 @@ fn thousands_of_rejections_are_reported_in_part_and_stay_in_the_digest() {
     assert_eq!(held.rejects().len(), REJECTS_MAX);
     let change = held.delta(delta(10, &[], &[0], &all[1..]));
     assert_eq!(started(&change.unwrap().unwrap()), [all[2].monitor()]);
+}
+
+#[test]
+fn a_snapshot_does_not_duplicate_the_specifications_of_unchanged_monitors() {
+    let mut held = Held::new(2);
+    let scheduled = load(&mut held, 10, &[assigned(1, 1), assigned(2, 1)]).upserts;
+    let change = load(&mut held, 11, &[assigned(1, 1), assigned(2, 2)]);
+    assert_eq!(started(&change), [monitor(2)]);
+    let unchanged = held.known().next().unwrap();
+    assert!(Arc::ptr_eq(
+        &unchanged.check,
+        &scheduled[0].assignment.check
+    ));
 }
