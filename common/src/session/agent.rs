@@ -33,6 +33,7 @@ use crate::time::Time;
 mod acked;
 mod asked;
 mod checkpoints;
+mod compact_outcome;
 mod control;
 mod held;
 mod link;
@@ -57,8 +58,8 @@ use retained::Retained;
 use saved::Contact;
 use summaries::Summaries;
 
-/// Results in one message.
-pub const BATCH_MAX: usize = 64;
+/// The most results in one message. Larger batches would delay the urgent result at their end.
+pub const BATCH_MAX: usize = 256;
 /// How long a result that says nothing new waits for others.
 pub const BATCH_WAIT: Duration = Duration::from_secs(1);
 /// How long the result of a steadily healthy monitor may wait instead, up to a quarter of its interval.

@@ -45,8 +45,7 @@ pub use sync::SNAPSHOT_PART;
 
 use sync::Transfer;
 
-/// Results that may be on their way from one agent: 64 batches, which at 10 ms of road and disk
-/// is half a million a second.
+/// The most unacknowledged results per agent. At a round trip of 10 ms, this allows 400,000 per second.
 pub const CREDITS: u32 = 4096;
 /// The time between two pulses.
 pub const PULSE: Duration = Duration::from_secs(5);

@@ -1,6 +1,6 @@
 //! Results through the coordinator, over loopback TLS: decoded, decided, durable, acknowledged.
 //!
-//! A second process plays an agent with many monitors and sends batches of 64 at a steady pace. What
+//! A second process plays an agent with many monitors and sends full batches at a steady pace. What
 //! counts is the coordinator's own CPU time, as the system accounts it.
 
 use std::collections::VecDeque;
@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
+use vigilmon_common::session::agent::BATCH_MAX;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_message::Message as Say;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
@@ -23,7 +24,6 @@ use crate::usage::cpu;
 
 const REGION: &str = "load";
 const MONITORS: usize = 1000;
-const BATCH: usize = 64;
 /// Results a second, one pace after the other: for how many seconds, and how many a CPU-second should
 /// take in. Slow ones take longer, since the system accounts hundredths of a second.
 const PACES: [(u64, u64, u32); 4] = [
@@ -38,7 +38,7 @@ const TICK: Duration = Duration::from_millis(2);
 pub(crate) fn print() {
     let mut up = Up::start(&Options::new());
     let coordinator = up.process().id();
-    println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH}):");
+    println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH_MAX}):");
     let mut taken_in = 0.0;
     wait_for(async {
         let mut agent = Agent::of(&up).await;
@@ -205,10 +205,10 @@ impl Agent {
             tokio::select! {
                 _ = tick.tick() => {
                     let by_now = start.elapsed().min(span).as_millis() as u64 * pace / 1000;
-                    while self.sent + due.len() as u64 * BATCH as u64 + BATCH as u64 <= first + by_now {
+                    while self.sent + due.len() as u64 * BATCH_MAX as u64 + BATCH_MAX as u64 <= first + by_now {
                         due.push_back(());
                     }
-                    while !due.is_empty() && self.sent + BATCH as u64 <= self.acked + self.credits {
+                    while !due.is_empty() && self.sent + BATCH_MAX as u64 <= self.acked + self.credits {
                         due.pop_front();
                         self.send_batch().await;
                     }
@@ -223,8 +223,8 @@ impl Agent {
 
     async fn send_batch(&mut self) {
         let slot = wall_clock();
-        let mut results = Vec::with_capacity(BATCH);
-        for _ in 0..BATCH {
+        let mut results = Vec::with_capacity(BATCH_MAX);
+        for _ in 0..BATCH_MAX {
             let (monitor, meaning) = &self.monitors[self.next];
             self.next = (self.next + 1) % self.monitors.len();
             results.push(v1::Result {
@@ -250,7 +250,7 @@ impl Agent {
             first_seq: self.sent + 1,
             results,
         };
-        self.sent += BATCH as u64;
+        self.sent += BATCH_MAX as u64;
         self.tell(Say::Results(batch)).await;
     }
 }

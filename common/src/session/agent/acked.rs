@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use super::compact_outcome::CompactOutcome;
 use crate::certificate::Expiry;
 use crate::id::{AgentId, MonitorId};
 use crate::monitor::Meaning;
-use crate::outcome::Outcome;
 use crate::result::{CheckResult, Observation, Phases, Run};
 use crate::time::Time;
 
@@ -23,7 +23,7 @@ pub(super) struct AckedResult {
     started: Time,
     took: Duration,
     lateness: Duration,
-    outcome: Outcome,
+    outcome: CompactOutcome,
     phases: [Micros; 5],
     observation: Option<Box<Observation>>,
     certificate: Option<Expiry>,
@@ -65,7 +65,7 @@ impl AckedResult {
             started: result.started,
             took: result.took,
             lateness: result.lateness,
-            outcome: result.outcome,
+            outcome: CompactOutcome::new(result.outcome),
             phases: [dns, connect, tls, first_byte, transfer].map(Micros::new),
             observation: result.observation,
             certificate: result.certificate,
@@ -82,7 +82,7 @@ impl AckedResult {
             started: self.started,
             took: self.took,
             lateness: self.lateness,
-            outcome: self.outcome,
+            outcome: self.outcome.into_inner(),
             phases: Phases {
                 dns,
                 connect,

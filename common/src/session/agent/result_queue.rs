@@ -5,6 +5,9 @@ use std::collections::VecDeque;
 use crate::result::CheckResult;
 use crate::session::messages::{Ack, FIRST_SEQ};
 
+/// The most results with response details in one batch. This keeps it within the message size limit.
+const OBSERVATIONS_MAX: usize = 64;
+
 /// An ack for something that was never sent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct NeverSent;
@@ -69,9 +72,16 @@ impl ResultQueue {
         }
     }
 
-    /// Sends up to `most`: their first number and copies of them.
+    /// Marks up to `most` results as sent, subject to [`OBSERVATIONS_MAX`]. Returns the first sequence
+    /// number and copies of the results.
     pub(super) fn send(&mut self, most: usize) -> Option<(u64, Vec<CheckResult>)> {
-        let count = self.unsent().min(most);
+        let mut observations = 0;
+        let fits = |result: &&CheckResult| {
+            observations += usize::from(result.observation.is_some());
+            observations <= OBSERVATIONS_MAX
+        };
+        let unsent = self.items.range(self.sent..);
+        let count = unsent.take(most).take_while(fits).count();
         if count == 0 {
             return None;
         }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use super::compact_outcome::CompactOutcome;
 use crate::id::MonitorId;
 use crate::monitor::Meaning;
 use crate::outcome::{Outcome, OutcomeKind, ReasonCode};
@@ -38,7 +39,7 @@ pub(super) enum Urgency {
 /// The newest conclusive result and its run of like ones.
 #[derive(Debug)]
 struct Newest {
-    outcome: Outcome,
+    outcome: CompactOutcome,
     started: Time,
     run_length: u32,
     run_started: Time,
@@ -116,7 +117,7 @@ impl Known {
         let started = result.started;
         let Some(newest) = &mut self.newest else {
             self.newest = Some(Newest {
-                outcome: result.outcome.clone(),
+                outcome: CompactOutcome::new(result.outcome.clone()),
                 started,
                 run_length: 1,
                 run_started: started,
@@ -127,7 +128,7 @@ impl Known {
         if started <= newest.started {
             return;
         }
-        if newest.outcome.is_down() == result.outcome.is_down() {
+        if newest.outcome.get().is_down() == result.outcome.is_down() {
             newest.run_length = newest.run_length.saturating_add(1);
         } else {
             newest.other_started = Some(newest.started);
@@ -135,7 +136,7 @@ impl Known {
             newest.run_started = started;
         }
         newest.started = started;
-        newest.outcome = result.outcome.clone();
+        newest.outcome = CompactOutcome::new(result.outcome.clone());
     }
 
     fn entry(&self, monitor: MonitorId, now: Time) -> Option<SummaryEntry> {
@@ -143,7 +144,7 @@ impl Known {
         Some(SummaryEntry {
             monitor,
             meaning: self.meaning,
-            outcome: newest.outcome.clone(),
+            outcome: newest.outcome.get().clone(),
             age: now.since(newest.started),
             run_length: newest.run_length,
             run_age: now.since(newest.run_started),

@@ -77,12 +77,12 @@ fn a_steady_up_result_waits_a_quarter_of_a_short_interval() {
 }
 
 #[test]
-fn sixty_four_results_do_not_wait_for_the_second() {
+fn a_full_batch_is_sent_immediately() {
     let mut bench = Bench::up();
-    let sent: Vec<_> = (0..70)
+    let sent: Vec<_> = (0..260)
         .flat_map(|_| batches(&bench.produce(1, Outcome::Up, at(1))))
         .collect();
-    assert_eq!(sent, [(1, 64)]);
+    assert_eq!(sent, [(1, 256)]);
 }
 
 #[test]
@@ -238,4 +238,15 @@ fn results_of_a_monitor_that_is_not_held_are_dropped() {
     let mut bench = Bench::up();
     assert!(bench.produce(9, down(), at(1)).is_empty());
     assert_eq!(bench.end.unacked(), 0);
+}
+
+#[test]
+fn results_with_response_details_are_sent_in_smaller_batches() {
+    let mut bench = Bench::up();
+    for _ in 0..101 {
+        let mut failed = result(1, down(), at(1));
+        failed.observation = Some(Box::default());
+        bench.on(Input::Produced(failed), at(1));
+    }
+    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(2, 64), (66, 36)]);
 }
