@@ -1,5 +1,6 @@
 //! The monitors assigned to this agent, and where each stands in the schedule.
 
+use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
@@ -139,8 +140,9 @@ impl AssignedMonitors {
 impl Scheduler {
     pub(super) fn assign(&mut self, list: Vec<Assignment>, now: Now) {
         let mut fresh = Vec::new();
+        let waiting = OnceCell::new();
         for assignment in list {
-            let index = self.upsert(assignment, now);
+            let index = self.upsert(assignment, &waiting, now);
             let entry = index.and_then(|index| Some((index, self.assigned.get(index)?)));
             fresh.extend(entry.map(|(index, entry)| Fresh {
                 monitor: entry.assignment.monitor,
@@ -176,7 +178,12 @@ impl Scheduler {
 
     /// Takes a monitor in and arms its slot; returns its place when it is new or means something
     /// else than before.
-    fn upsert(&mut self, assignment: Assignment, now: Now) -> Option<u32> {
+    fn upsert(
+        &mut self,
+        assignment: Assignment,
+        waiting: &OnceCell<HashSet<Ref>>,
+        now: Now,
+    ) -> Option<u32> {
         let interval = assignment.interval;
         let phase = identity::phase(assignment.monitor, interval, assignment.place);
         let grid = Grid::new(interval, phase);
@@ -205,7 +212,10 @@ impl Scheduler {
         let moved = entry.grid != grid;
         let same_interval = entry.grid.interval() == interval;
         // Another slot makes a place in the queue of first checks void.
-        let waits = moved && self.first.has(entry.reference(index));
+        let waits = moved
+            && waiting
+                .get_or_init(|| self.first.waiting())
+                .contains(&entry.reference(index));
         entry.assignment = assignment;
         entry.grid = grid;
         entry.destination = destination;

@@ -104,9 +104,9 @@ impl FirstChecks {
         self.next_at = Duration::ZERO;
     }
 
-    /// Whether this waits for its first check.
-    pub(super) fn has(&self, what: Ref) -> bool {
-        self.waiting.iter().any(|fresh| fresh.what == what)
+    /// The monitors that wait for a first check.
+    pub(super) fn waiting(&self) -> HashSet<Ref> {
+        self.waiting.iter().map(|fresh| fresh.what).collect()
     }
 
     #[cfg(test)]
