@@ -243,3 +243,23 @@ fn what_was_closed_by_hand_is_forgotten_with_a_new_meaning_or_a_pause() {
         assert!(world.effects.contains(&Effect::Save));
     }
 }
+
+#[test]
+fn a_monitor_that_is_created_paused_stores_the_time_of_the_pause_once() {
+    let paused = Monitor {
+        paused: true,
+        ..monitor(3)
+    };
+    let created = Time::from_secs(BEGIN);
+    let mut durable = Durable::default();
+    for (now, saves) in [(created, true), (created + secs(60), false)] {
+        let (mut state, mut effects) = (
+            MonitorState::new(&paused, durable, epoch(), now),
+            Vec::new(),
+        );
+        state.on(Input::Saved(&paused), now, &mut effects).unwrap();
+        assert_eq!(effects.iter().any(|it| matches!(it, Effect::Save)), saves);
+        assert_eq!(state.status_summary().since, created);
+        durable = state.durable();
+    }
+}
