@@ -79,6 +79,7 @@ impl Coordinator {
         // Boxed here, it is compiled here: rustc compiles an `async fn` anew in every crate that awaits it.
         Box::pin(async {
             vigilmon_runtime::tls::install_provider();
+            memory::limit_pages_per_thread();
             let (process, listeners) = Process::open(options, local, clock).await?;
             let process = Arc::new(process);
             let run = match process.options.store.clone() {

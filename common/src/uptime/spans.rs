@@ -44,6 +44,10 @@ impl Spans {
             span.from = span.from.min(one.from);
             span.to = span.to.max(one.to);
         }
+        if self.0.is_empty() {
+            // Most monitors have only one span: the time before their first check.
+            self.0.reserve_exact(1);
+        }
         self.0.splice(first..behind, [span]);
     }
 
