@@ -142,10 +142,13 @@ fn shortened(text: &str, width: usize) -> String {
     format!("{}…{}", beginning(text, kept - tail), end(text, tail))
 }
 
-/// How wide a terminal shows a text: most Chinese, Japanese and Korean characters take two columns,
-/// marks on letters none.
+/// The display width of a line. Most CJK characters take two columns, and combining marks take none.
 pub(crate) fn columns(text: &str) -> usize {
-    text.width()
+    if text.is_ascii() {
+        text.len()
+    } else {
+        text.width()
+    }
 }
 
 /// As much of a text's beginning as has room.
