@@ -19,7 +19,9 @@ use crate::{alerts, given};
 const MINUTES: u64 = 60;
 const MONITORS: u64 = 10_000;
 const EVERY: &str = "2m";
-/// The minutes of one cycle of events, which ends with a memory reading.
+/// A single reading per cycle would always coincide with the compaction of results.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The minutes of one cycle of events.
 const CYCLE: usize = 5;
 /// Longer than the interval, so that every monitor of the host fails.
 const OUTAGE_MINUTES: usize = 3;
@@ -29,7 +31,7 @@ const RESTARTED_AGENTS: usize = REGIONS.len() - 1;
 const EDIT_STEP: usize = 50;
 
 pub(crate) fn print() {
-    let minutes = given("VIGILMON_BENCH_MINUTES", MINUTES) as usize;
+    let minutes = given("VIGILMON_BENCH_MINUTES", MINUTES).max(1) as usize;
     let mut soak = Soak::start(given("VIGILMON_BENCH_MONITORS", MONITORS) as usize);
     println!(
         "\nsoak: {} monitors, {} regions, every {EVERY}, for {minutes} minutes (memory in MB):",
@@ -37,15 +39,21 @@ pub(crate) fn print() {
         REGIONS.len()
     );
     let [us, eu, ap] = REGIONS;
-    println!("  minute  coordinator {us:>12} {eu:>12} {ap:>12}  notifications");
-    let (start, mut readings) = (Instant::now(), Vec::new());
-    for minute in 0..=minutes {
-        thread::sleep(Duration::from_mins(minute as u64).saturating_sub(start.elapsed()));
-        if minute.is_multiple_of(CYCLE) || minute == minutes {
-            readings.push((minute, soak.print_memory(minute)));
+    println!("  mean of {CYCLE} minutes, and the coordinator's highest sample");
+    println!("  minute  coordinator  highest {us:>12} {eu:>12} {ap:>12}  notifications");
+    let (start, mut samples, mut readings) = (Instant::now(), Vec::new(), Vec::new());
+    for minute in 1..=minutes {
+        soak.act(minute - 1);
+        loop {
+            thread::sleep(SAMPLE_INTERVAL);
+            samples.push(soak.memory());
+            if start.elapsed() >= Duration::from_mins(minute as u64) {
+                break;
+            }
         }
-        if minute < minutes {
-            soak.act(minute);
+        if minute.is_multiple_of(CYCLE) || minute == minutes {
+            readings.push((minute, soak.print_memory(minute, &samples)));
+            samples.clear();
         }
     }
 
@@ -89,15 +97,23 @@ impl Soak {
         }
     }
 
-    /// Returns the memory of the coordinator, followed by that of the agents.
-    fn print_memory(&mut self, minute: usize) -> [f64; 4] {
-        let coordinator = resident(self.installation.coordinator_id());
-        let [us, eu, ap] = self.installation.agent_ids().map(resident);
+    /// The memory of the coordinator, followed by that of the agents.
+    fn memory(&mut self) -> [f64; 4] {
+        let [us, eu, ap] = self.installation.agent_ids();
+        [self.installation.coordinator_id(), us, eu, ap].map(resident)
+    }
+
+    /// Returns the mean of the samples.
+    fn print_memory(&self, minute: usize, samples: &[[f64; 4]]) -> [f64; 4] {
+        let of = |process: usize| samples.iter().map(move |sample| sample[process]);
+        let means = std::array::from_fn(|process| of(process).sum::<f64>() / samples.len() as f64);
+        let [coordinator, us, eu, ap] = means;
+        let highest = of(0).fold(0.0, f64::max);
         let notifications = self.receiver.attempts(alerts::HOOK).len();
         println!(
-            "  {minute:>6} {coordinator:>12.1} {us:>12.1} {eu:>12.1} {ap:>12.1} {notifications:>14}"
+            "  {minute:>6} {coordinator:>12.1} {highest:>8.1} {us:>12.1} {eu:>12.1} {ap:>12.1} {notifications:>14}"
         );
-        [coordinator, us, eu, ap]
+        means
     }
 
     fn act(&mut self, minute: usize) {
