@@ -86,9 +86,9 @@ async fn backfilled_results_are_distinguished_before_and_after_sealing(bed: &mut
 
 async fn sealing_several_partitions_keeps_every_result(bed: &mut Bed) {
     let history = &bed.stores.history;
-    let result = |monitor: u64, minute: u64| match (monitor + minute) % 7 {
-        0 => samples::down(monitor, 1, at(minute * 60)),
-        _ => samples::up(monitor, 2, at(minute * 60)),
+    let result = |monitor: u64, minute: u64| match minute == monitor * 4 {
+        true => samples::down(monitor, 1, at(minute * 60)),
+        false => samples::up(monitor, 2, at(minute * 60)),
     };
     for monitor in 0..50 {
         let group: Vec<_> = (0..201).map(|minute| result(monitor, minute)).collect();
