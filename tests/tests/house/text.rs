@@ -78,7 +78,7 @@ fn every_fault_point_is_passed_by_a_test() {
         });
         found.collect()
     };
-    let suites = ["restarts.rs", "heartbeats/crashes.rs"];
+    let suites = ["operations/restarts.rs", "heartbeats/crashes.rs"];
     let suites = suites.map(|name| format!("tests/tests/e2e/{name}"));
     let suites = files::rust().filter(|file| suites.contains(&file.path));
     let suite: String = suites.map(|file| file.text).collect();

@@ -1,12 +1,18 @@
 //! Each check type against a real server, and the helpers that those tests share.
 
+mod certificate_chains;
+mod client_certificates;
 mod databases;
+mod dns;
 mod domain;
 mod invert;
+mod keywords;
+mod kinds;
 mod mail;
 mod mqtt;
 mod oauth;
 mod options;
+pub(crate) mod ping;
 mod secrets;
 mod ssh;
 mod udp;

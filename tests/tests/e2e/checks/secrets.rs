@@ -10,7 +10,7 @@ use vigilmon_tests::authority::Authority;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
-use crate::secrets::clean_folder;
+use crate::operations::secrets::clean_folder;
 use crate::visit::{Visit, fields};
 
 const SECRET: &str = "hunter2-canary";

@@ -9,7 +9,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use super::{Ward, pass, ping, time};
-use crate::backups::restore;
+use crate::operations::backups::restore;
 use crate::scene::{ALERT_WITHIN, HOOK, SOON};
 
 /// Shorter downtimes move deadlines, longer ones make a miss unobserved.

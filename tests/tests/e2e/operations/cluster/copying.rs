@@ -13,8 +13,8 @@ use vigilmon_tests::{ports, wait};
 
 use super::connecting::refused;
 use super::{curl, says};
-use crate::annotations;
-use crate::comparison::{compared_incident, fail_in_two_regions};
+use crate::alerting::annotations;
+use crate::alerting::comparison::{compared_incident, fail_in_two_regions};
 use crate::scene::{SOON, Scene};
 
 const PAGE: &str = "operations/high-availability.md";

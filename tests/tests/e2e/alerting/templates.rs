@@ -9,8 +9,8 @@ use vigilmon_tests::services::CANARY;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{ports, wait};
 
+use crate::operations::secrets::clean_folder;
 use crate::scene::{SOON, Scene};
-use crate::secrets::clean_folder;
 use crate::visit::Visit;
 
 const PAGE: &str = "alerting/templates.md";

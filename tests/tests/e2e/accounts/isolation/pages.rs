@@ -8,7 +8,7 @@ use vigilmon_tests::visitor::Visitor;
 use super::INTRUDER;
 use super::fixture::Fixture;
 
-const PAGE_TABLE: &str = include_str!("../../../../coordinator/src/http/pages/routes.rs");
+const PAGE_TABLE: &str = include_str!("../../../../../coordinator/src/http/pages/routes.rs");
 
 /// The value of a path parameter, by the part of the path that precedes it. A page with another
 /// parameter fails the test until it has a row here.

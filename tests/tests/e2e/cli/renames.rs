@@ -4,7 +4,7 @@ use serde_json::json;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
-use crate::export::{apply, assert_round_trip, run};
+use crate::cli::export::{apply, assert_round_trip, run};
 use crate::scene::{HOOK, Scene};
 
 const FILE: &str = "

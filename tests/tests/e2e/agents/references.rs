@@ -10,7 +10,7 @@ use vigilmon_tests::network::Network;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
 
-use crate::ping::{MACHINES, Machine};
+use crate::checks::ping::{MACHINES, Machine};
 use crate::scene::{HOOK, SOON, Scene};
 
 /// A port whose queue is full, so that the system ignores who connects. Once dropped, it refuses.

@@ -6,8 +6,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
+use crate::operations::secrets::clean_folder;
 use crate::scene::{SOON, Scene};
-use crate::secrets::clean_folder;
 use crate::visit::Visit;
 
 fn words(line: &str) -> Vec<&str> {

@@ -2,7 +2,7 @@
 
 use vigilmon_tests::up::{Options, Up};
 
-use crate::edits::run;
+use crate::cli::edits::run;
 
 const BERLIN_RULE: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
 

@@ -16,7 +16,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 use vigilmon_tests::{programs, wait};
 
-use crate::backups::restore;
+use crate::operations::backups::restore;
 use crate::scene::SOON;
 
 /// The clients of a project's admin.

@@ -11,7 +11,7 @@ use vigilmon_tests::up::{Options, Up};
 
 use super::access::status_line;
 use super::{heartbeat, text};
-use crate::backups::restore;
+use crate::operations::backups::restore;
 
 /// Creates a heartbeat and reports a failure, which opens an incident.
 fn open_incident(up: &Up, rest: &Rest, name: &str) {

@@ -9,7 +9,7 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::backups::restore;
+use crate::operations::backups::restore;
 
 const SVG: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 1 1\"/>";
 

@@ -17,7 +17,7 @@ use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::join_tokens::{connected, start_named};
+use crate::agents::join_tokens::{connected, start_named};
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[

@@ -71,7 +71,7 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
 
 #[test]
 fn the_sample_config_file_creates_no_region() {
-    let sample = include_str!("../../../deploy/config/coordinator.toml");
+    let sample = include_str!("../../../../deploy/config/coordinator.toml");
     let sample: toml::Table = sample.parse().unwrap();
     assert!(!sample.contains_key("regions"));
 }

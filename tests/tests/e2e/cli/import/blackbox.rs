@@ -21,7 +21,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{background, ports, wait};
 
-use crate::ping::{HOST, MACHINES, Machine};
+use crate::checks::ping::{HOST, MACHINES, Machine};
 
 const UP: bool = true;
 const DOWN: bool = false;

@@ -12,7 +12,7 @@ use vigilmon_tests::up::Up;
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 
 use super::{DEV, can_join, link, options, run};
-use crate::backups::restore;
+use crate::operations::backups::restore;
 
 /// Requests a page from a coordinator with the cookie of a visitor of another one.
 fn status_at(up: &Up, visitor: &Visitor, path: &str) -> u16 {

@@ -13,8 +13,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::wait;
 
-use crate::annotations;
-use crate::comparison::{compared_incident, fail_in_two_regions};
+use crate::alerting::annotations;
+use crate::alerting::comparison::{compared_incident, fail_in_two_regions};
 use crate::scene::{HOOK, SOON, Scene};
 
 /// The names in a list.

@@ -9,8 +9,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
+use crate::operations::secrets::clean_folder;
 use crate::scene::SOON;
-use crate::secrets::clean_folder;
 
 const MARKUP: &str = "<users/all> @room {{ states }}";
 

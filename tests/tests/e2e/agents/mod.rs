@@ -1,0 +1,11 @@
+//! Probe agents and regions.
+
+mod agent_program;
+mod agent_storage;
+mod bursts;
+pub(crate) mod join_tokens;
+mod machines;
+mod outbound_proxy;
+mod references;
+mod region_changes;
+mod remote_agents;

@@ -1,0 +1,30 @@
+//! Quorum decisions, incidents, routing and notification channels.
+
+pub(crate) mod annotations;
+mod application;
+mod channel_edit;
+mod channel_settings;
+mod chat;
+pub(crate) mod comparison;
+mod decisions;
+mod delivery;
+mod dependency_holds;
+mod depends_on;
+mod hosted_channels;
+mod mail;
+mod maintenance;
+mod on_call;
+mod open_incidents;
+mod policy_simulation;
+mod promises;
+mod regions;
+mod reload;
+mod routes;
+mod self_hosted_channels;
+mod services;
+mod silences;
+mod storms;
+mod templates;
+mod uptime;
+mod warnings;
+mod webhooks;

@@ -1,0 +1,6 @@
+//! The gRPC and REST APIs.
+
+mod integrators;
+mod openapi;
+mod rest;
+mod watch;

@@ -1,0 +1,16 @@
+//! The CLI, configuration files, importers and tutorials.
+
+mod as_code;
+mod commands;
+mod configuration;
+mod edits;
+mod export;
+mod fields;
+mod guides;
+mod import;
+mod input;
+mod local_time;
+mod names;
+mod paused;
+mod quick_start;
+mod renames;

@@ -1,0 +1,12 @@
+//! The dashboard, without a browser.
+
+mod admin_pages;
+mod bulk_actions;
+mod demo;
+mod forms;
+mod overview;
+mod overview_size;
+mod pages;
+mod project_pages;
+mod reports;
+mod silence_forms;

@@ -1,0 +1,14 @@
+//! Running the servers: startup, restarts, backups, upgrades and clusters.
+
+pub(crate) mod backups;
+mod cluster;
+mod daemons;
+mod deploy;
+mod folders;
+mod idle_connections;
+mod provisioning;
+mod restarts;
+pub(crate) mod secrets;
+mod service;
+mod stored_data;
+mod unattended;

@@ -1,0 +1,7 @@
+//! Status pages and their subscribers.
+
+mod mailings;
+mod managing_status_pages;
+mod private_pages;
+mod public_pages;
+mod subscribers;
