@@ -30,6 +30,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
 ];
 
+const TEST_PACKAGES: &[&str] = &[
+    "vigilmon-fault-points",
+    "vigilmon-house",
+    "vigilmon-sim",
+    "vigilmon-tests",
+];
+
 /// All that the domain core may know of the world.
 const CORE_MAY_USE: &[&str] = &[
     "base64",
@@ -87,7 +94,7 @@ fn packages_depend_on_each_other_only_along_the_arrows() {
     let mut findings = Vec::new();
     for (package, dependencies) in ours() {
         let Some((_, allowed)) = ARROWS.iter().find(|(name, _)| *name == package) else {
-            if !["vigilmon-tests", "vigilmon-fault-points"].contains(&&*package) {
+            if !TEST_PACKAGES.contains(&&*package) {
                 findings.push(format!("{package} is in no row of the table"));
             }
             continue;

@@ -9,7 +9,7 @@ const FOREIGN: &[&str] = &[".git", "target", "vigilmon-data", ".venv", "__pycach
 
 /// The repository's root.
 pub(crate) fn root() -> &'static Path {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
 /// A text file of the repository.
@@ -63,6 +63,8 @@ impl File {
         self.path.ends_with("/tests.rs")
             || self.path.ends_with("/testkit.rs")
             || self.path.contains("/tests/")
+            || self.path.starts_with("tests/house/")
+            || self.path.starts_with("tests/sim/")
             || self.path.contains("/benches/")
     }
 
