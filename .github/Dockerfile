@@ -1,4 +1,4 @@
-# The Debian 12 environment of the workflows. `tests/run` installs all other dependencies.
+# The Debian 12 environment of the workflows. `tests/run --install` installs all other dependencies.
 ARG RUST_VERSION
 FROM rust:${RUST_VERSION}-bookworm
 COPY --from=mambaorg/micromamba:2.8.1 /bin/micromamba /usr/local/bin/

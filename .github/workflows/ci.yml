@@ -15,7 +15,11 @@ concurrency:
 
 jobs:
   test:
-    name: Test
+    name: Test (${{ matrix.parts }})
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [lint, sim, unit e2e deploy]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -24,5 +28,9 @@ jobs:
           persist-credentials: false
       - name: Free up disk space for the builds and container images
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
-      - name: Run all tests
-        run: .github/in-debian .ci/run
+      - name: Run the tests
+        env:
+          PARTS: ${{ matrix.parts }}
+        run: |
+          read -ra parts <<<"$PARTS"
+          .github/in-debian env CARGO_INCREMENTAL=0 RUST_BACKTRACE=1 tests/run --install "${parts[@]}"

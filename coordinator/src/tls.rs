@@ -359,13 +359,13 @@ mod tests {
     }
 
     #[test]
-    fn the_server_certificate_passes_strict_verification() {
+    fn the_server_certificate_passes_strict_verification_with_openssl() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::open(dir.path()).unwrap();
         let names = ["localhost".to_owned()];
         authority.kept_certificate(dir.path(), &names).unwrap();
-        let verified = std::process::Command::new("openssl")
+        let verified = std::process::Command::new(vigilmon_tests::programs::system("openssl"))
             .args(["verify", "-x509_strict", "-purpose", "sslserver"])
             .args(["-CAfile", CA_FILE, SERVER_FILE])
             .current_dir(dir.path())

@@ -34,6 +34,7 @@ const TEST_PACKAGES: &[&str] = &[
     "vigilmon-fault-points",
     "vigilmon-house",
     "vigilmon-sim",
+    "vigilmon-test-runner",
     "vigilmon-tests",
 ];
 

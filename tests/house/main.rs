@@ -5,6 +5,7 @@
 //! one run shows all of them. Nothing of Vigilmon is started here.
 
 mod bans;
+mod compilation;
 mod files;
 mod layers;
 mod links;

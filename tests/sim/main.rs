@@ -99,6 +99,9 @@ struct Flags {
     /// Print every event of the first seed, with only the faults needed to reproduce its failure
     #[arg(long)]
     trace: bool,
+    /// Run only the regression seeds
+    #[arg(long, exclusive = true)]
+    regressions: bool,
 }
 
 thread_local!(static SEED: Cell<u64> = const { Cell::new(0) });
@@ -115,11 +118,13 @@ fn main() -> ExitCode {
     let mut seeds: Vec<u64> = (0..count).map(|n| first.wrapping_add(n)).collect();
     let is_well = if flags.trace {
         show(first, true)
+    } else if flags.regressions {
+        are_clean(REGRESSIONS, 0)
     } else if flags.seeds.or(flags.first_seed).is_some() {
-        are_clean(&seeds)
+        are_clean(&seeds, REPEATED)
     } else {
         seeds.extend(REGRESSIONS.iter().filter(|&&seed| seed >= count));
-        catch_all_mutants(&seeds) & are_clean(&seeds)
+        catch_all_mutants(&seeds) & are_clean(&seeds, REPEATED)
     };
     if is_well {
         ExitCode::SUCCESS
@@ -133,7 +138,8 @@ fn run(seed: u64, mutant: Option<Mutant>) -> Report {
     simulation::run(&World::new(seed), mutant, false)
 }
 
-fn are_clean(seeds: &[u64]) -> bool {
+/// The first `repeated` seeds run twice, to verify that they are deterministic.
+fn are_clean(seeds: &[u64], repeated: usize) -> bool {
     if let [seed] = seeds {
         println!("{}", World::new(*seed));
     }
@@ -148,7 +154,7 @@ fn are_clean(seeds: &[u64]) -> bool {
     let (took, cpu) = (began.elapsed(), cpu_time() - cpu_before);
     let (mut hash, mut counts, mut failed) = (DefaultHasher::new(), Counts::new(), Vec::new());
     for (place, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
-        let is_repeated = place < REPEATED || REPEATED_WITH_HOLDS.contains(&seed);
+        let is_repeated = place < repeated || REPEATED_WITH_HOLDS.contains(&seed);
         assert!(
             !is_repeated || run(seed, None).hash == report.hash,
             "two runs of seed {seed} produced different traces"

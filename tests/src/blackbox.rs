@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process};
 use crate::{ports, wait};
 
-const PROGRAM: &str = "/usr/bin/prometheus-blackbox-exporter";
+const PROGRAM: &str = "prometheus-blackbox-exporter";
 const START_WITHIN: Duration = Duration::from_secs(20);
 
 /// An exporter on a loopback port.
@@ -26,13 +26,13 @@ impl Exporter {
     /// Starts an exporter with this configuration. It trusts the CAs in `ca_file`.
     #[must_use]
     pub fn start(modules: &str, ca_file: &Path) -> Self {
-        Self::launch(modules, Plan::new(PROGRAM).env("SSL_CERT_FILE", ca_file))
+        Self::launch(modules, Plan::system(PROGRAM).env("SSL_CERT_FILE", ca_file))
     }
 
     /// Starts an exporter in the network namespace that the command prefix `words` enters.
     #[must_use]
     pub fn start_within(modules: &str, words: &[OsString]) -> Self {
-        Self::launch(modules, Plan::new(PROGRAM).within(words))
+        Self::launch(modules, Plan::system(PROGRAM).within(words))
     }
 
     fn launch(modules: &str, plan: Plan) -> Self {

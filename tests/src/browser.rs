@@ -46,7 +46,7 @@ impl Browser {
     pub fn start() -> Self {
         let folder = TempDir::with_prefix("vigilmon-browser-").expect("a folder can be made");
         let port = ports::free();
-        let driver = Plan::new("chromedriver")
+        let driver = Plan::system("chromedriver")
             .args([format!("--port={port}")])
             .folder(folder.path())
             .start(&folder.path().join("driver.log"));

@@ -1,12 +1,22 @@
-//! An empty database for one test, on a server that the tests of a process share while any needs it.
+//! An empty database for one test, on a server that concurrent tests share.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
 use std::thread::{self, JoinHandle};
+use std::time::UNIX_EPOCH;
 
 use crate::postgres::{self, Postgres};
 
-/// See the module.
+/// The variable with the port of the test runner's server. Without it, each process starts its own.
+pub const SHARED_PORT: &str = "VIGILMON_TEST_POSTGRES_PORT";
+
+/// Starts a server with enough connections for many tests.
+#[must_use]
+pub fn start_server() -> Postgres {
+    Postgres::start_with(|_| "max_connections = 500".to_owned())
+}
+
+/// A database that is dropped with this value.
 pub struct Database {
     name: String,
     server: Arc<Server>,
@@ -30,7 +40,9 @@ impl Database {
             .upgrade()
             .unwrap_or_else(|| Arc::new(Server::start()));
         *shared = Arc::downgrade(&server);
-        let name = format!("store_{}", NEXT.fetch_add(1, Ordering::Relaxed));
+        let started = UNIX_EPOCH.elapsed().expect("the epoch is past").as_secs();
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        let name = format!("store_{started}_{}_{number}", std::process::id());
         postgres::sql(&server.url("postgres"), &format!("CREATE DATABASE {name}"));
         Self { name, server }
     }
@@ -61,8 +73,16 @@ impl Drop for Database {
 impl Server {
     fn start() -> Self {
         let ((started, port), (stop, stopped)) = (mpsc::channel(), mpsc::channel());
+        if let Ok(port) = std::env::var(SHARED_PORT) {
+            let port = port.parse().expect("the variable contains a port");
+            return Self {
+                port,
+                stop,
+                thread: None,
+            };
+        }
         let thread = thread::spawn(move || {
-            let postgres = Postgres::start_with(|_| "max_connections = 500".to_owned());
+            let postgres = start_server();
             let _ = started.send(postgres.port());
             let _ = stopped.recv();
         });

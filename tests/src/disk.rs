@@ -34,7 +34,7 @@ impl SmallDisk {
             &["--user", "--map-root-user", "--mount"]
         };
         let script = "mount -t tmpfs -o mode=700,size=$1 tmpfs \"$2\" && echo mounted && exec sleep infinity";
-        let keeper = Plan::new("unshare")
+        let keeper = Plan::system("unshare")
             .args(namespaces)
             .args(["--", "sh", "-c", script, "sh", &bytes.to_string()])
             .args([folder])

@@ -68,7 +68,7 @@ impl Dnsmasq {
 }
 
 fn start(port: u16, records: &[&str], folder: &Path) -> Process {
-    Plan::new("/usr/sbin/dnsmasq")
+    Plan::system("dnsmasq")
         .args([
             "--keep-in-foreground",
             "--log-facility=-",

@@ -91,7 +91,7 @@ impl Reader {
             |path: std::path::PathBuf| path.parent().expect("it lies somewhere").to_owned();
         let own = [
             folder(programs::vigilmon("vigilmon")),
-            folder(programs::python("python")),
+            programs::python_directory(),
             programs::tests().join("apps/integrators"),
         ];
         let theirs = std::env::var_os("PATH").unwrap_or_default();

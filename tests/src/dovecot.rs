@@ -62,7 +62,7 @@ impl Dovecot {
         );
         let file = folder.path().join("dovecot.conf");
         fs::write(&file, configuration).expect("the directory is writable");
-        let mut server = Plan::new("/usr/sbin/dovecot")
+        let mut server = Plan::system("dovecot")
             .args(["-F", "-c"])
             .args([file])
             .account(account)

@@ -34,7 +34,7 @@ impl MariaDb {
             "--innodb-log-file-size=4M".into(),
         ];
         common.extend(getuid().is_root().then(|| "--user=root".into()));
-        let installed = Plan::new("mariadb-install-db")
+        let installed = Plan::system("mariadb-install-db")
             .args(&common)
             .args(["--auth-root-authentication-method=normal", "--skip-test-db"])
             .command()
@@ -42,7 +42,7 @@ impl MariaDb {
             .expect("mariadb-server-core is installed");
         assert!(installed.status.success(), "{installed:?}");
         let port = ports::free();
-        let mut server = Plan::new("/usr/sbin/mariadbd")
+        let mut server = Plan::system("mariadbd")
             .args(&common)
             .args([format!("--port={port}"), format!("--socket={path}/socket")])
             .args(["--bind-address=127.0.0.1"])
@@ -75,7 +75,7 @@ impl MariaDb {
 
 fn run(directory: &TempDir, statements: &str) -> Output {
     let socket = format!("--socket={}/socket", directory.path().display());
-    Plan::new("mariadb")
+    Plan::system("mariadb")
         .args(["--no-defaults", "--user=root", &socket, "-NBe", statements])
         .command()
         .output()

@@ -42,7 +42,7 @@ impl Mosquitto {
         write("ca.pem", authority.pem());
         let [certificate, key] = authority.issue(folder.path(), |_| {});
         let (certificate, key) = (certificate.display(), key.display());
-        let hashed = Plan::new("mosquitto_passwd")
+        let hashed = Plan::system("mosquitto_passwd")
             .args(["-c", "-b", "passwords", USER, PASSWORD])
             .folder(folder.path())
             .command()
@@ -58,7 +58,7 @@ impl Mosquitto {
              certfile {certificate}\nkeyfile {key}\n"
         );
         write("config", &config);
-        let mut server = Plan::new("/usr/sbin/mosquitto")
+        let mut server = Plan::system("mosquitto")
             .args(["-c", "config"])
             .folder(folder.path())
             .start(&folder.path().join("log"));

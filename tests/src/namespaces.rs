@@ -29,6 +29,7 @@ pub fn unshare(options: &[&str]) -> Vec<OsString> {
 /// The test failed in the namespace.
 #[must_use]
 pub fn enter_network_with(address: Ipv4Addr) -> bool {
+    crate::programs::deny_in_quick_test("a network namespace");
     if std::env::var_os(INSIDE).is_some() {
         return true;
     }
@@ -43,6 +44,8 @@ pub fn enter_network_with(address: Ipv4Addr) -> bool {
         .env(INSIDE, "1")
         .within(&within);
     let settings = std::env::vars().filter(|(name, _)| name.starts_with("VIGILMON_TEST_"));
+    // The shared server is unreachable from the namespace.
+    let settings = settings.filter(|(name, _)| name != crate::database::SHARED_PORT);
     let done = plan.command().envs(settings).output();
     let done = done.expect("unshare can be started");
     let [out, err] = [&done.stdout, &done.stderr].map(|bytes| String::from_utf8_lossy(bytes));

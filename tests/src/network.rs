@@ -48,7 +48,7 @@ impl Network {
             true => &["--mount", "--net"],
             false => &["--user", "--map-root-user", "--mount", "--net"],
         };
-        let keeper = Plan::new("unshare")
+        let keeper = Plan::system("unshare")
             .args(namespaces)
             .args(["--", "sh", "-ec", SCRIPT, "sh"])
             .args(machines)

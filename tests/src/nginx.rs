@@ -34,7 +34,7 @@ impl Nginx {
         chown(folder.path(), account, account).expect("root may do that");
         let file = folder.path().join("nginx.conf");
         fs::write(&file, configuration(port, beside, locations)).expect("the folder is ours");
-        let mut server = Plan::new("/usr/sbin/nginx")
+        let mut server = Plan::system("nginx")
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
             .args([folder.path()])
             .folder(folder.path())

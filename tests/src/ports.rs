@@ -1,6 +1,8 @@
 //! Ports for servers that cannot be told to take any free one.
 
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// Below the range from which the system takes ports for outgoing connections, so that none of
@@ -8,7 +10,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 const FIRST: u16 = 12_000;
 const COUNT: u16 = 18_000;
 
-/// A port on which nobody listens and that this process hands out once.
+/// An unused port, which no other test gets while this process runs.
 #[must_use]
 pub fn free() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
@@ -17,9 +19,16 @@ pub fn free() -> u16 {
         let step = NEXT.fetch_add(1, Ordering::Relaxed);
         let offset = (u32::from(process) * 61 + u32::from(step)) % u32::from(COUNT);
         let port = FIRST + u16::try_from(offset).expect("it was reduced");
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        if reserve(port) && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
             return port;
         }
     }
     panic!("no free port between {FIRST} and {}", FIRST + COUNT);
+}
+
+/// Uses an abstract socket as a lock, which the kernel releases when the process exits.
+fn reserve(port: u16) -> bool {
+    let name = SocketAddr::from_abstract_name(format!("vigilmon-test-port-{port}"));
+    let lock = UnixDatagram::bind_addr(&name.expect("the name is short"));
+    lock.map(std::mem::forget).is_ok()
 }

@@ -7,21 +7,18 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Signal, getuid};
+use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
-use crate::{ports, wait};
+use crate::process::{Plan, Process, unprivileged_account};
+use crate::{ports, programs, wait};
 
-/// PostgreSQL refuses to run as root; `tests/run` makes this account for it.
-const ACCOUNT: &str = "vigilmon-tests";
 const START_WITHIN: Duration = Duration::from_secs(30);
 const STOP_WITHIN: Duration = Duration::from_secs(20);
 
 /// A cluster of its own, on a port of its own.
 pub struct Postgres {
     folder: TempDir,
-    programs: PathBuf,
     account: Option<u32>,
     port: u16,
     server: Option<Process>,
@@ -96,7 +93,7 @@ impl Postgres {
         );
         fs::write(&file, settings).expect("the folder is ours");
         self.give(&file, 0o600);
-        let plan = Plan::new("/usr/sbin/pgbouncer")
+        let plan = Plan::system("pgbouncer")
             .args([&file])
             .account(self.account);
         let mut pooler = plan.start(&file.with_extension("log"));
@@ -111,8 +108,7 @@ impl Postgres {
         let folder = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
         let postgres = Self {
             folder,
-            programs: programs(),
-            account: getuid().is_root().then(account),
+            account: unprivileged_account(),
             port: ports::free(),
             server: None,
         };
@@ -128,7 +124,7 @@ impl Postgres {
 
     /// Runs a program that makes the data folder.
     fn make(&self, program: &str, arguments: &[&str]) {
-        let made = Plan::new(self.programs.join(program))
+        let made = Plan::new(programs::postgres(program))
             .args(arguments)
             .args(["--no-sync", "-D"])
             .args([self.data()])
@@ -147,7 +143,7 @@ impl Postgres {
     /// Starts it on the port that it had, and waits until it answers.
     pub fn start_again(&mut self) {
         let log = std::env::temp_dir().join(format!("{}.log", self.name()));
-        let server = Plan::new(self.programs.join("postgres"))
+        let server = Plan::new(programs::postgres("postgres"))
             .args(["-h", "127.0.0.1", "-p"])
             .args([self.port.to_string()])
             .args([
@@ -160,7 +156,7 @@ impl Postgres {
             .account(self.account)
             .start(&log);
         let server = self.server.insert(server);
-        let ready = self.programs.join("pg_isready");
+        let ready = programs::postgres("pg_isready");
         wait::until_true("PostgreSQL answers", START_WITHIN, || {
             server.must_run();
             let mut ask = Command::new(&ready);
@@ -239,7 +235,7 @@ impl Drop for Postgres {
 
 #[track_caller]
 pub(crate) fn sql(url: &str, statements: &str) -> String {
-    let mut psql = Command::new(programs().join("psql"));
+    let mut psql = Command::new(programs::postgres("psql"));
     psql.args(["-XAtq", "-v", "ON_ERROR_STOP=1", url]);
     let mut psql = psql
         .stdin(Stdio::piped())
@@ -254,27 +250,4 @@ pub(crate) fn sql(url: &str, statements: &str) -> String {
     let done = psql.wait_with_output().expect("psql ends");
     assert!(done.status.success(), "{statements}");
     String::from_utf8_lossy(&done.stdout).trim().to_owned()
-}
-
-/// Where Debian keeps the newest server's programs.
-#[must_use]
-pub fn programs() -> PathBuf {
-    let versions = fs::read_dir("/usr/lib/postgresql")
-        .into_iter()
-        .flatten()
-        .flatten();
-    let folders = versions.map(|version| version.path().join("bin"));
-    let newest = folders
-        .filter(|folder| folder.join("postgres").exists())
-        .max();
-    newest.expect("no PostgreSQL server; `tests/run e2e` installs it")
-}
-
-fn account() -> u32 {
-    let said = Command::new("id")
-        .args(["-u", ACCOUNT])
-        .output()
-        .expect("id can be started");
-    let number = String::from_utf8_lossy(&said.stdout).trim().parse();
-    number.unwrap_or_else(|_| panic!("no account {ACCOUNT}; `tests/run e2e` makes it"))
 }

@@ -44,6 +44,12 @@ impl Plan {
         }
     }
 
+    /// Starts from a program that a system package provides.
+    #[must_use]
+    pub fn system(name: &str) -> Self {
+        Self::new(crate::programs::system(name))
+    }
+
     /// Adds arguments.
     #[must_use]
     pub fn args<A: AsRef<OsStr>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {

@@ -1,6 +1,50 @@
-//! Where the built programs and the Python environment are.
+//! Locates Vigilmon's binaries and the other programs that tests run.
 
 use std::path::{Path, PathBuf};
+
+/// The variable that the test runner sets for the tests of the `quick` level.
+pub const QUICK: &str = "VIGILMON_TEST_QUICK";
+const INSTALL_HINT: &str = "run `tests/run tools` to see how to install it";
+
+/// A program from a system package. Servers are often in directories that only root has in `PATH`.
+#[must_use]
+pub fn system(name: &str) -> PathBuf {
+    deny_in_quick_test(name);
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let directories = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
+    let mut files = directories.map(|directory| directory.join(name));
+    let found = files.find(|file| file.is_file());
+    found.unwrap_or_else(|| panic!("{name} is missing; {INSTALL_HINT}"))
+}
+
+/// A program of the newest PostgreSQL server in Debian's directory, or otherwise in `PATH`.
+#[must_use]
+pub fn postgres(name: &str) -> PathBuf {
+    deny_in_quick_test("PostgreSQL");
+    let versions = std::fs::read_dir("/usr/lib/postgresql")
+        .into_iter()
+        .flatten()
+        .flatten();
+    let directories = versions.map(|version| version.path().join("bin"));
+    let newest = directories
+        .filter(|bin| bin.join("postgres").exists())
+        .max();
+    newest.map_or_else(|| system(name), |bin| bin.join(name))
+}
+
+/// Keeps `tests/run` from depending on something that only happens to be installed.
+pub(crate) fn deny_in_quick_test(dependency: &str) {
+    assert!(
+        std::env::var_os(QUICK).is_none(),
+        "a quick test must not need {dependency}; change its level in tests/runner/table.txt"
+    );
+}
+
+/// The file with cargo's JSON messages from the build of the tests.
+#[must_use]
+pub fn build_messages() -> PathBuf {
+    there(place("VIGILMON_TEST_BUILD", "tests/build.json"))
+}
 
 /// One of Vigilmon's programs, by its name.
 #[must_use]
@@ -20,11 +64,13 @@ pub fn artifact(name: &str) -> PathBuf {
 /// A program of the Python environment.
 #[must_use]
 pub fn python(name: &str) -> PathBuf {
-    there(
-        place("VIGILMON_TEST_PYTHON", "tests/python")
-            .join("bin")
-            .join(name),
-    )
+    deny_in_quick_test("Python");
+    there(python_directory().join(name))
+}
+
+/// The directory of those programs, which need not exist.
+pub(crate) fn python_directory() -> PathBuf {
+    place("VIGILMON_TEST_PYTHON", "tests/python").join("bin")
 }
 
 /// A file of the Python environment's packages, by its path below `site-packages`.
@@ -40,6 +86,7 @@ pub fn python_file(path: &str) -> PathBuf {
 /// The directory with the npm packages, and with a link `node` to the Node.js that runs them.
 #[must_use]
 pub fn node_packages() -> PathBuf {
+    deny_in_quick_test("Node.js");
     there(place("VIGILMON_TEST_NODE", "tests/node"))
 }
 
@@ -69,7 +116,7 @@ fn place(variable: &str, otherwise: &str) -> PathBuf {
 fn there(path: PathBuf) -> PathBuf {
     assert!(
         path.exists(),
-        "{} is missing; `tests/run e2e` makes it",
+        "{} is missing; run `tests/run tools`, and start the tests with `tests/run`",
         path.display()
     );
     path

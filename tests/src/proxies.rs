@@ -38,7 +38,7 @@ impl Proxy {
                 login.unwrap_or_default()
             );
             fs::write(folder.path().join("config"), config).expect("the directory is writable");
-            Plan::new("tinyproxy").args(["-d", "-c", "config"])
+            Plan::system("tinyproxy").args(["-d", "-c", "config"])
         })
     }
 
@@ -47,7 +47,7 @@ impl Proxy {
     pub fn socks5(requires_login: bool) -> Self {
         Self::start("socks5", requires_login, |port, _| {
             let login = requires_login.then_some(["-u", USER, "-P", PASSWORD]);
-            Plan::new("microsocks")
+            Plan::system("microsocks")
                 .args(["-i", "127.0.0.1", "-p", &port.to_string()])
                 .args(login.into_iter().flatten())
         })

@@ -44,7 +44,7 @@ impl Redis {
     pub fn start_again(&mut self) {
         let file = self.folder.path().join("redis.conf");
         std::fs::write(&file, &self.settings).expect("the directory is writable");
-        let server = Plan::new("redis-server")
+        let server = Plan::system("redis-server")
             .args([file])
             .args([
                 "--bind",

@@ -26,14 +26,14 @@ impl Sshd {
         let account = unprivileged_account();
         chown(folder.path(), account, account).expect("root may change the owner");
         let (key, log) = (folder.path().join("key"), folder.path().join("log"));
-        let mut keygen = Plan::new("ssh-keygen")
+        let mut keygen = Plan::system("ssh-keygen")
             .args(["-q", "-t", "ed25519", "-N", "", "-f"])
             .args([&key])
             .account(account)
             .start(&log);
         assert!(keygen.wait(START_WITHIN).success(), "{}", keygen.log());
         let port = ports::free();
-        let mut server = Plan::new("/usr/sbin/sshd")
+        let mut server = Plan::system("sshd")
             .args([
                 "-D",
                 "-e",

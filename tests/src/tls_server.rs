@@ -23,7 +23,7 @@ impl TlsServer {
     pub fn start([certificate, key]: &[PathBuf; 2]) -> Self {
         let folder = TempDir::with_prefix("vigilmon-tls-").expect("a folder can be made");
         let port = ports::free();
-        let server = Plan::new("openssl")
+        let server = Plan::system("openssl")
             .args(["s_server", "-rev", "-accept", &format!("127.0.0.1:{port}")])
             .args(["-cert".as_ref(), certificate.as_path()])
             .args(["-key".as_ref(), key.as_path()])

@@ -78,7 +78,7 @@ fn results() {
     let script = tempfile::NamedTempFile::new().expect("a file can be made");
     fs::write(&script, "INSERT INTO bare (v) VALUES (:v)").expect("the file is ours");
     let before = cpu_with_children(postgres.id());
-    let mut pgbench = Command::new(postgres::programs().join("pgbench"));
+    let mut pgbench = Command::new(vigilmon_tests::programs::postgres("pgbench"));
     pgbench.args([
         "-nMextended",
         &format!("-t{groups}"),

@@ -1,4 +1,4 @@
-//! What most tests start from: `vigilmon up`, a webhook receiver, a mail server, and a witness.
+//! The fixture of most tests: `vigilmon up`, a webhook receiver, a witness monitor and optionally an SMTP server.
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -24,30 +24,41 @@ pub(crate) const SOON: Duration = Duration::from_secs(20);
 /// What Vigilmon promises from the first failing answer to the alert, tests included.
 pub(crate) const ALERT_WITHIN: Duration = Duration::from_secs(5);
 
-/// A running Vigilmon with one channel of each kind.
+/// A running `vigilmon up` with a webhook channel.
 pub(crate) struct Scene {
     pub(crate) up: Up,
     pub(crate) receiver: Receiver,
-    pub(crate) mail: MailServer,
+    pub(crate) mail: Option<MailServer>,
     pub(crate) cli: Cli,
     witness: Target,
 }
 
 impl Scene {
-    /// Starts everything; the channels are there, no monitor but the witness is.
     pub(crate) fn start() -> Self {
         Self::start_with(|options, _| options)
     }
 
-    /// Starts everything, `up` with more options; they may name its folder.
+    /// Starts `up` with more options, which may refer to its directory.
     pub(crate) fn start_with(more: impl FnOnce(Options, &Path) -> Options) -> Self {
-        let mail = MailServer::start();
-        let folder = tempfile::tempdir().expect("a folder can be made");
-        let options = more(options(&mail), folder.path());
-        Self::around(Up::start_in(folder, &options), mail)
+        Self::launch(None, more)
     }
 
-    fn around(up: Up, mail: MailServer) -> Self {
+    /// Also starts an SMTP server, which needs Python, and adds an email channel.
+    pub(crate) fn with_email() -> Self {
+        Self::with_email_and(|options, _| options)
+    }
+
+    pub(crate) fn with_email_and(more: impl FnOnce(Options, &Path) -> Options) -> Self {
+        Self::launch(Some(MailServer::start()), more)
+    }
+
+    fn launch(mail: Option<MailServer>, more: impl FnOnce(Options, &Path) -> Options) -> Self {
+        let folder = tempfile::tempdir().expect("a directory can be created");
+        let options = more(
+            mail.as_ref().map_or_else(Options::new, options),
+            folder.path(),
+        );
+        let up = Up::start_in(folder, &options);
         let receiver = Receiver::start();
         let cli = up.cli();
         let hook = receiver.url(HOOK);
@@ -60,7 +71,9 @@ impl Scene {
             "--secret",
             receiver::SECRET,
         ]);
-        cli.ok(&["channel", "add", MAIL, "--email", ADDRESS]);
+        if mail.is_some() {
+            cli.ok(&["channel", "add", MAIL, "--email", ADDRESS]);
+        }
         let scene = Self {
             up,
             receiver,
@@ -75,7 +88,15 @@ impl Scene {
     /// Ends `up` as a power cut would, and starts it again on its data.
     pub(crate) fn restart(&mut self) {
         self.up.process().kill();
-        self.up.start_again(&options(&self.mail));
+        self.up
+            .start_again(&self.mail.as_ref().map_or_else(Options::new, options));
+    }
+
+    #[track_caller]
+    pub(crate) fn mail(&self) -> &MailServer {
+        self.mail
+            .as_ref()
+            .expect("the test uses `Scene::with_email`")
     }
 
     /// Adds an HTTP monitor.
@@ -131,7 +152,7 @@ impl Scene {
         wait::until(&format!("a mail {begins}… about {target}"), SOON, || {
             let is_it =
                 |mail: &Mail| mail.subject.starts_with(begins) && mail.subject.contains(target);
-            self.mail.messages().into_iter().find(is_it)
+            self.mail().messages().into_iter().find(is_it)
         })
     }
 
@@ -144,7 +165,7 @@ impl Scene {
 
     /// The subjects of all mails that name this target, in the order in which they came.
     pub(crate) fn mailed(&self, target: &str) -> Vec<String> {
-        let messages = self.mail.messages().into_iter();
+        let messages = self.mail().messages().into_iter();
         messages
             .map(|mail| mail.subject)
             .filter(|subject| subject.contains(target))
@@ -153,15 +174,13 @@ impl Scene {
 
     /// How many messages of any kind have left so far.
     pub(crate) fn messages(&self) -> usize {
-        self.receiver.messages(HOOK).len() + self.mail.messages().len()
+        self.receiver.messages(HOOK).len() + self.mail().messages().len()
     }
 }
 
 /// As the README says, with a mail server.
 pub(crate) fn options(mail: &MailServer) -> Options {
-    Options::new()
-        .env("VIGILMON_SMTP_URL", &mail.url())
-        .env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
+    Options::new().smtp(mail)
 }
 
 /// What a URL is called in messages: without its scheme.

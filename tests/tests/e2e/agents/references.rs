@@ -26,7 +26,7 @@ fn silent_port() -> (SocketAddr, (TcpListener, TcpStream)) {
 fn a_blind_region_is_one_message_and_the_answers_that_it_gets_count() {
     let ((reference, reference_is_silent), (silent, _is_silent)) = (silent_port(), silent_port());
     let scene =
-        Scene::start_with(|options, _| options.args(&["--references", &reference.to_string()]));
+        Scene::with_email_and(|options, _| options.args(&["--references", &reference.to_string()]));
     let add = format!("monitor add db --tcp {silent} --every 5s --timeout 1s --regions us-east");
     scene.cli.ok(&add.split(' ').collect::<Vec<_>>());
     let site = Target::start();

@@ -9,7 +9,7 @@ use crate::scene::{HOOK, SOON, Scene};
 
 #[test]
 fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     target.behave(Behaviour::status(503));
     scene.cli.ok(&["region", "add", "vacant"]);
@@ -33,7 +33,7 @@ fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
 
 #[test]
 fn a_region_is_changed_in_the_selected_monitors_and_audited() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let run = |line: &str| scene.cli.run(&line.split(' ').collect::<Vec<_>>());
     let strict = ["--regions", "us-east,eu-west", "--quorum", "2"];

@@ -70,7 +70,7 @@ fn coordinator_and_agents_of_their_own_do_the_main_job_and_outlive_each_other() 
 
 #[test]
 fn a_region_that_loses_all_its_agents_is_told_once_and_no_target_is_blamed() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let mut agent = Agent::start(&scene.up, REGION);
     let target = Target::start();
     let regions = "us-east,eu-west,sa-east";
@@ -116,7 +116,7 @@ fn a_region_that_loses_all_its_agents_is_told_once_and_no_target_is_blamed() {
 
 #[test]
 fn an_outage_is_heard_after_the_coordinator_was_away_for_its_beginning() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let agents = ["sa-east", "af-south"].map(|region| Agent::start(&scene.up, region));
     let target = Target::start();
     scene.watch("site", &target.url(), &["--regions", "sa-east,af-south"]);
@@ -180,7 +180,7 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
     const TIMEOUT: Duration = Duration::from_secs(5);
     /// Marks the one request that is never answered.
     const HELD: u16 = 202;
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let mut agent = Agent::start(&scene.up, REGION);
     let target = Target::start();
     let (url, timeout) = (target.url(), format!("{}s", TIMEOUT.as_secs()));
@@ -232,7 +232,7 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
 
 #[test]
 fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let start = |n: usize| {
         let name = format!("pod-{n}");
         let agent = Agent::start_with(&scene.up, REGION, &[("VIGILMON_NAME", &name)]);
@@ -267,7 +267,7 @@ fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names
 
 #[test]
 fn doctor_reports_agents_that_share_a_name_and_token() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let mut agent = Agent::start_with(&scene.up, REGION, &[("VIGILMON_NAME", "twin")]);
     wait::until_true("the first process is connected", SOON, || {
         agent.process().log().contains("session established")

@@ -20,7 +20,7 @@ fn annotations(object: &Value) -> [Option<&str>; 2] {
 
 #[test]
 fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
-    let (mut scene, site) = (Scene::start(), Target::start());
+    let (mut scene, site) = (Scene::with_email(), Target::start());
     scene.watch("shop", &site.url(), &FLAGS);
     let job = ["heartbeat", "add", "job", "--every", "1h"];
     let ping = scene.cli.ok(&[&job[..], &FLAGS].concat());

@@ -102,7 +102,7 @@ fn a_cache_that_stops_makes_one_true_alert_a_channel_and_one_recovery() {
 
 fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
     let mut applications = Applications::start();
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let dependent = applications.places(&DEPENDENT);
     let live = applications.places(&["/health/live"]);
     for (name, url) in dependent.iter().chain(&live) {

@@ -246,7 +246,7 @@ fn what_slack_cannot_take_goes_to_its_fallback() {
 
 #[test]
 fn the_page_on_channels_does_what_it_says() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (slack, discord) = (Slack::start(), Discord::start());
     let reader = Reader::new();
     reader.link(&scene.up.data(), "vigilmon-data");

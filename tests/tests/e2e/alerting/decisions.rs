@@ -13,7 +13,7 @@ use crate::scene::{EVERY, HOOK, SOON, Scene, close, duration, options, place};
 #[test]
 fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
     const HOLD: [&str; 2] = ["--flap-hold", "15s"];
-    let mut scene = Scene::start_with(|options, _| options.args(&HOLD));
+    let mut scene = Scene::with_email_and(|options, _| options.args(&HOLD));
     let site = Target::start();
     scene.watch("site", &site.url(), &[]);
     let mut turns = Vec::new();
@@ -33,7 +33,7 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
         }
         if outage == 5 {
             scene.up.process().kill();
-            scene.up.start_again(&options(&scene.mail).args(&HOLD));
+            scene.up.start_again(&options(scene.mail()).args(&HOLD));
         }
     }
     let shown = scene.cli.ok(&["monitor", "show", "site"]);
@@ -83,7 +83,7 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
     close(Duration::from_secs_f64(up), truly_up, EVERY * 3);
     let mail = wait::until("the last mail", SOON, || {
         let mut texts = scene
-            .mail
+            .mail()
             .messages()
             .into_iter()
             .filter_map(|mail| mail.text);
@@ -97,7 +97,7 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
 
 #[test]
 fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     scene.cli.ok(&[
         "route",
         "add",
@@ -165,7 +165,7 @@ fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
 
 #[test]
 fn saving_advises_and_showing_promises_as_documented() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let site = Target::start();
     let added = scene
         .cli

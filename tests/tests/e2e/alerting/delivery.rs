@@ -33,7 +33,7 @@ fn a_receiver_that_fails_first_gets_the_same_message_again() {
 
 #[test]
 fn a_redirect_is_not_followed() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     scene.receiver.behave(HOOK, Manner::Redirect);
@@ -48,7 +48,7 @@ fn a_redirect_is_not_followed() {
 
 #[test]
 fn a_channel_that_hangs_does_not_hold_up_the_other() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     scene.receiver.behave(HOOK, Manner::Hang);
@@ -62,7 +62,7 @@ fn a_channel_that_hangs_does_not_hold_up_the_other() {
 
 #[test]
 fn a_test_message_reaches_the_channel_and_opens_no_incident() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     scene.cli.ok(&["channel", "test", HOOK]);
     let message = scene
         .receiver
@@ -74,7 +74,7 @@ fn a_test_message_reaches_the_channel_and_opens_no_incident() {
 #[test]
 fn a_receiver_that_asks_for_time_gets_it() {
     const WAIT: u64 = 12;
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     scene.receiver.behave(HOOK, Manner::Busy(WAIT));
@@ -101,7 +101,7 @@ fn a_receiver_that_asks_for_time_gets_it() {
 
 #[test]
 fn a_receiver_that_wants_no_more_is_switched_off_and_said_so() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     scene.receiver.behave(HOOK, Manner::Status(410));
@@ -128,7 +128,7 @@ fn a_receiver_that_wants_no_more_is_switched_off_and_said_so() {
 
 #[test]
 fn an_answer_without_an_end_counts_by_its_status() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     scene.receiver.behave(HOOK, Manner::Endless);
     let done = scene.cli.ok(&["channel", "test", HOOK]);
     assert!(done.contains("200 OK"), "{done}");
@@ -137,7 +137,7 @@ fn an_answer_without_an_end_counts_by_its_status() {
 
 #[test]
 fn a_receiver_that_never_answers_is_given_twenty_seconds() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     scene.receiver.behave(HOOK, Manner::Hang);
     let done = scene.cli.run(&["channel", "test", HOOK]);
     assert_eq!(done.code, 1, "{done:#?}");
@@ -146,7 +146,7 @@ fn a_receiver_that_never_answers_is_given_twenty_seconds() {
 
 #[test]
 fn a_message_is_sent_again_as_the_same_message() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
@@ -176,7 +176,7 @@ fn a_message_is_sent_again_as_the_same_message() {
         "--resend",
         mail["id"].as_str().unwrap(),
     ]);
-    let mails = scene.mail.messages();
+    let mails = scene.mail().messages();
     let id = |mail: &vigilmon_tests::mail::Mail| mail.headers["Message-ID"].clone();
     let down: Vec<_> = mails
         .iter()
@@ -203,7 +203,7 @@ fn wait_until_sent(scene: &Scene, channel: &str) -> Value {
 
 #[test]
 fn doctor_reports_a_channel_while_its_deliveries_fail() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     let is_reported = || {

@@ -36,7 +36,7 @@ fn data(delivery: &Delivery) -> &Value {
 
 #[test]
 fn the_recovery_names_the_new_target_and_check_type() {
-    let (scene, old, new) = (Scene::start(), Target::start(), Target::start());
+    let (scene, old, new) = (Scene::with_email(), Target::start(), Target::start());
     scene.watch("shop", &old.url(), &[]);
     scene.watch("port", &old.url(), &[]);
     old.behave(Behaviour::status(410));
@@ -62,7 +62,7 @@ fn the_recovery_names_the_new_target_and_check_type() {
 
 #[test]
 fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restart() {
-    let (mut scene, site) = (Scene::start(), Target::start());
+    let (mut scene, site) = (Scene::with_email(), Target::start());
     add_channel(&scene.cli, &scene.receiver, PAGER);
     add_channel(&scene.cli, &scene.receiver, MANAGER);
     run(
@@ -98,7 +98,7 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
 
 #[test]
 fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
-    let (scene, site) = (Scene::start(), Target::start());
+    let (scene, site) = (Scene::with_email(), Target::start());
     let (cli, receiver) = (&scene.cli, &scene.receiver);
     add_channel(cli, receiver, PAGER);
     add_channel(cli, receiver, MANAGER);

@@ -18,7 +18,7 @@ fn periods(incidents: &[Value]) -> Vec<Value> {
 
 #[test]
 fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_it() {
-    let (scene, target) = (Scene::start(), Target::start());
+    let (scene, target) = (Scene::with_email(), Target::start());
     // With one region, the order in which results arrive cannot affect the incident's times.
     scene.watch("api", &target.url(), &["--regions", "eu-west"]);
     scene.wait_for_status("api", "up");

@@ -13,7 +13,7 @@ const WITHIN_TWO_MINUTES: Duration = Duration::from_secs(120);
 
 #[test]
 fn an_answer_that_is_not_2xx_or_does_not_come_in_time_is_a_failure() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (broken, silent) = (Target::start(), Target::start());
     scene.watch("broken", &broken.url(), &[]);
     scene.watch("silent", &silent.url(), &[]);
@@ -32,7 +32,7 @@ fn an_answer_that_is_not_2xx_or_does_not_come_in_time_is_a_failure() {
 
 #[test]
 fn statuses_are_expected_exactly_as_a_list_or_as_a_range() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let url = target.url();
     for (status, expected, code) in [
@@ -55,7 +55,7 @@ fn statuses_are_expected_exactly_as_a_list_or_as_a_range() {
 
 #[test]
 fn a_region_that_fails_alone_for_long_is_told_where_a_route_asks_for_it() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.cli.ok(&["route", "add", "whole", "--to", HOOK]);
     let part = ["route", "add", "parts", "--scope", "regional", "--to", MAIL];
@@ -74,7 +74,7 @@ fn a_region_that_fails_alone_for_long_is_told_where_a_route_asks_for_it() {
 
 #[test]
 fn failures_in_a_row_are_counted_a_second_apart_and_wait_for_no_interval() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     slow_monitor(&scene, &target, &["--every", "30s", "--failures", "3"]);
 
@@ -99,7 +99,7 @@ fn failures_in_a_row_are_counted_a_second_apart_and_wait_for_no_interval() {
 
 #[test]
 fn at_an_interval_of_a_minute_an_outage_is_told_within_two_and_seconds_after_it_was_seen() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     slow_monitor(&scene, &target, &["--every", "60s"]);
 
@@ -134,7 +134,7 @@ fn slow_monitor(scene: &Scene, target: &Target, more: &[&str]) {
 
 #[test]
 fn sixty_failing_checks_make_one_message_a_channel() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
@@ -147,7 +147,7 @@ fn sixty_failing_checks_make_one_message_a_channel() {
 
 #[test]
 fn what_is_slow_is_degraded_and_opens_no_incident() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let limits = ["--degraded-latency", "200ms,800ms"];
     scene.watch("site", &target.url(), &limits);
@@ -169,7 +169,7 @@ fn what_is_slow_is_degraded_and_opens_no_incident() {
 
 #[test]
 fn a_channel_hears_of_failures_or_of_recoveries_as_its_route_says() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     for (route, event, to) in [("downs", "opened", HOOK), ("ups", "resolved", MAIL)] {
         scene

@@ -9,8 +9,28 @@ use vigilmon_tests::wait;
 use crate::scene::{ALERT_WITHIN, EVERY, SOON, Scene, close, duration, first_answer, place};
 
 #[test]
-fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
+fn an_outage_alerts_once_it_reaches_the_quorum_and_again_when_it_ends() {
     let scene = Scene::start();
+    let target = Target::start();
+    scene.watch("site", &target.url(), &[]);
+
+    target.behave_in("us-east", Behaviour::status(503));
+    target.wait_for_hits(&REGIONS, 4, SOON);
+    assert!(scene.told("site").is_empty());
+
+    target.behave_in("eu-west", Behaviour::status(503));
+    let opened = scene.wait_for("incident.opened", "site");
+    assert_eq!(opened.regions("failing"), ["eu-west", "us-east"]);
+
+    target.behave(Behaviour::well());
+    let resolved = scene.wait_for("incident.resolved", "site");
+    assert_eq!(resolved.incident(), opened.incident());
+    assert_eq!(scene.told("site"), ["incident.opened", "incident.resolved"]);
+}
+
+#[test]
+fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
 
@@ -36,7 +56,7 @@ fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
 
 #[test]
 fn two_regions_of_three_failing_open_one_incident_that_names_them() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
 
@@ -76,7 +96,7 @@ fn two_regions_of_three_failing_open_one_incident_that_names_them() {
 
 #[test]
 fn any_region_is_enough_where_the_quorum_says_so_but_one_lost_packet_is_not() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &["--quorum", "any"]);
 
@@ -97,7 +117,7 @@ fn any_region_is_enough_where_the_quorum_says_so_but_one_lost_packet_is_not() {
 
 #[test]
 fn an_alert_does_not_wait_for_the_interval() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let url = target.url();
     scene.cli.ok(&[
@@ -131,7 +151,7 @@ fn an_alert_does_not_wait_for_the_interval() {
 
 #[test]
 fn a_new_monitor_is_checked_at_once_in_every_region() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let url = target.url();
     scene

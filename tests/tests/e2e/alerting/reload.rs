@@ -50,7 +50,7 @@ fn a_worker_of_the_target_that_is_killed_raises_nothing() {
 
 /// A scene in which it is checked so often, and each check may take as long.
 fn watched(flask: &Application, every: &str) -> Scene {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let add = ["monitor", "add", MONITOR, "--http", &flask.url("/health")];
     let more = ["--json", r#"$.status == "ok""#];
     let times = ["--every", every, "--timeout", every];

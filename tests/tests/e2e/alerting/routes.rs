@@ -55,7 +55,7 @@ fn wait_for_later(scene: &Scene, kind: &str, monitor: &str) -> receiver::Deliver
 
 #[test]
 fn what_is_critical_goes_to_webhook_and_mail_by_one_route_and_nothing_else_does() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let to = [HOOK, MAIL].join(",");
     let add = [
         "route",
@@ -88,7 +88,7 @@ fn what_is_critical_goes_to_webhook_and_mail_by_one_route_and_nothing_else_does(
 
 #[test]
 fn a_monitors_own_channels_are_told_beside_those_of_the_routes() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     scene.cli.ok(&["route", "add", "all", "--to", HOOK]);
     let target = Target::start();
     scene.watch("site", &target.url(), &["--notify", MAIL]);
@@ -169,7 +169,7 @@ fn a_step_outlives_the_coordinator() {
 
 #[test]
 fn an_explanation_names_who_hears_by_what_and_why_others_do_not() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch(
         "site",
@@ -240,7 +240,7 @@ regional incidents of site (warning)
 
 #[test]
 fn a_change_names_whom_it_leaves_without_a_channel() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("shop", &target.url(), &["--severity", "warning"]);
     let warned = |words: &[&str], names: &str| {
@@ -304,7 +304,7 @@ fn a_change_names_whom_it_leaves_without_a_channel() {
 
 #[test]
 fn a_route_that_fits_nothing_yet_is_saved_with_a_warning() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("shop", &target.url(), &["--label", "team=web"]);
     let told = |name: &str, label: &str| {
@@ -350,7 +350,7 @@ fn an_edited_route_keeps_what_was_not_named() {
 
 #[test]
 fn steps_are_configured_as_code_and_exported() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     add_later(&scene);
     let text = format!(
         "routes:

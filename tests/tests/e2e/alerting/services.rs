@@ -34,7 +34,7 @@ fn add_all(cli: &Cli, services: &Services) {
 
 #[test]
 fn every_service_hears_of_an_incident_and_one_tap_in_ntfy_stops_the_steps() {
-    let (mut scene, services, site) = (Scene::start(), Services::start(), Target::start());
+    let (mut scene, services, site) = (Scene::with_email(), Services::start(), Target::start());
     let cli = scene.up.cli();
     add_all(&cli, &services);
     cli.ok(&words(
@@ -217,7 +217,7 @@ fn what_cannot_work_is_refused_at_once_or_in_the_words_of_the_service() {
 
 #[test]
 fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
-    let (scene, services, site) = (Scene::start(), Services::start(), Target::start());
+    let (scene, services, site) = (Scene::with_email(), Services::start(), Target::start());
     let (file, url) = (
         scene.up.folder().join("duty.yaml"),
         services.url("/v2/enqueue"),

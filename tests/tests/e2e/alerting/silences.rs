@@ -28,7 +28,7 @@ fn deliveries_say(scene: &Scene, text: &str) {
 
 #[test]
 fn what_breaks_in_its_maintenance_is_told_at_its_end_if_it_is_still_down() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let [stays, mends, earlier] = ["stays", "mends", "earlier"].map(|name| {
         let target = Target::start();
         scene.watch(name, &target.url(), &["--label", "team=db"]);
@@ -136,7 +136,7 @@ fn a_silence_ends_by_itself() {
 
 #[test]
 fn a_warning_waits_too_and_is_told_only_while_it_is_true() {
-    let (scene, slow) = (Scene::start(), Target::start());
+    let (scene, slow) = (Scene::with_email(), Target::start());
     slow.behave(Behaviour {
         after: std::time::Duration::from_millis(100),
         ..Behaviour::well()
@@ -162,7 +162,7 @@ fn a_warning_waits_too_and_is_told_only_while_it_is_true() {
 
 #[test]
 fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let nights = format!(
         "silence add --channel {MAIL} --severity Warning,info --at 2099-01-01T22:00 --until 07:00 --every daily"
     );
@@ -232,11 +232,11 @@ fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
         "before-send",
         "after-send",
     ];
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let (target, armed) = (Target::start(), scene.up.folder().join("armed"));
     scene.watch("site", &target.url(), &[]);
     for (round, point) in points.into_iter().enumerate() {
-        let options = crate::scene::options(&scene.mail).args(&["--flap-hold", "0s"]);
+        let options = crate::scene::options(scene.mail()).args(&["--flap-hold", "0s"]);
         scene.up.start_again(
             &options
                 .clone()
@@ -265,7 +265,7 @@ fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
 
 #[test]
 fn doctor_and_the_dashboard_show_active_silences() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("shop", &target.url(), &["--label", "team=web"]);
     scene.watch("blog", &target.url(), &[]);
@@ -314,7 +314,7 @@ fn doctor_and_the_dashboard_show_active_silences() {
 
 #[test]
 fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let add = "heartbeat add orders --every 1h";
     for line in [
         add,

@@ -22,7 +22,7 @@ fn counted(titles: &[String]) -> usize {
 
 #[test]
 fn two_hundred_outages_are_at_most_eight_messages_that_count_all() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (slack, site) = (Slack::start(), Target::start());
     scene
         .cli
@@ -32,7 +32,7 @@ fn two_hundred_outages_are_at_most_eight_messages_that_count_all() {
         .cli
         .ok(&["channel", "add", "three", "--email", &receivers.join(",")]);
     scene
-        .mail
+        .mail()
         .refuse(&[(receivers[1], "452 4.2.2 Mailbox full")]);
     site.behave(Behaviour::status(503));
     let url = site.url();
@@ -47,7 +47,7 @@ fn two_hundred_outages_are_at_most_eight_messages_that_count_all() {
         let taken = slack.posts().into_iter().filter(|post| post.status == 200);
         taken.map(|post| post.text().to_owned()).collect()
     };
-    let mailed = |to| counted(&scene.mail.subjects_to(to));
+    let mailed = |to| counted(&scene.mail().subjects_to(to));
     wait::until_a_command_says("all are told", ALL_WITHIN, || {
         let hooks = scene.receiver.messages(HOOK).len();
         [counted(&texts()), mailed(receivers[0]), hooks] == [MONITORS; 3]
@@ -61,7 +61,7 @@ fn two_hundred_outages_are_at_most_eight_messages_that_count_all() {
     );
 
     assert_eq!(mailed(receivers[1]), 0);
-    scene.mail.refuse(&[]);
+    scene.mail().refuse(&[]);
     wait::until_a_command_says("each mailbox has each outage once", ALL_WITHIN, || {
         receivers.map(mailed) == [MONITORS; 3]
     });

@@ -37,7 +37,7 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("settings.yml"), ALERTMANAGER).unwrap();
     let address = format!("127.0.0.1:{}", ports::free());
-    let _server = Plan::new("prometheus-alertmanager")
+    let _server = Plan::system("prometheus-alertmanager")
         .args([
             "--config.file=settings.yml",
             "--storage.path=.",

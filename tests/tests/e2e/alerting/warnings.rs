@@ -19,7 +19,7 @@ const OVER_WITHIN: Duration = Duration::from_secs(100);
 
 #[test]
 fn a_slow_site_warns_once_and_clears_once() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let url = target.url();
     let slow = [
@@ -90,7 +90,7 @@ fn a_certificate_that_ends_soon_warns_once_also_over_a_restart() {
         key.display()
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let url = format!("https://localhost:{port}/");
     let trusting = ["--ip", "4", "--tls-ca", trusted.to_str().unwrap()];
     scene.watch("shop", &url, &trusting);

@@ -109,7 +109,7 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
         "req -newkey rsa:2048 -nodes -subj /CN=check -keyout check.key -out check.csr",
         "x509 -req -in check.csr -CA ca.pem -CAkey ca.key -set_serial 1 -out check.pem",
     ] {
-        let made = Command::new("openssl")
+        let made = Command::new(vigilmon_tests::programs::system("openssl"))
             .args(line.split(' '))
             .current_dir(folder.path())
             .output()

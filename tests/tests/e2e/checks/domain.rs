@@ -62,7 +62,7 @@ fn domains_are_evaluated_cached_and_warned_about_once() {
     let flags = |name, timeout| ["--domain", name, "--rdap-url", &url, "--timeout", timeout];
     let of = |name| flags(name, "10s");
     let with_minimum = |minimum| [&of("soon.example")[..], &["--min-validity", minimum]].concat();
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     assert_cases(
         &scene.cli,
         &[

@@ -14,7 +14,7 @@ use crate::visit::Visit;
 
 #[test]
 fn an_open_port_causes_an_incident_that_shows_the_inversion() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let address = format!("127.0.0.1:{}", ports::free());
     add_monitor(&scene, "closed", &["--tcp", &address, "--invert"]);
     let site = Target::start();
@@ -62,7 +62,7 @@ fn an_open_port_causes_an_incident_that_shows_the_inversion() {
 
 #[test]
 fn the_inversion_survives_updates_that_do_not_specify_it() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let address = format!("127.0.0.1:{}", ports::free());
     add_monitor(&scene, "closed", &["--tcp", &address, "--invert"]);
     scene.restart();

@@ -21,7 +21,7 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
         ("litestar", Application::litestar(&databases)),
         ("flask", Application::flask(&databases)),
     ];
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     for (name, application) in &applications {
         let url = application.url("/health/report");
         let watch = |what: &str, more: &[&str]| scene.watch(&format!("{name} {what}"), &url, more);
@@ -63,7 +63,7 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
 #[test]
 fn a_keyword_that_misses_by_white_space_is_explained_and_the_json_assertion_is_suggested() {
     let databases = Databases::start();
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let litestar = Application::litestar(&databases);
     let flask = Application::flask(&databases);
     let debug = Application::flask_in_debug(&databases);
@@ -109,7 +109,7 @@ fn it_is_explained(scene: &Scene, url: &str, keyword: &str) {
 fn the_message_about_a_keyword_that_misses_by_white_space_says_so() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let url = flask.url("/health");
     scene.cli.ok(&[
         "monitor",

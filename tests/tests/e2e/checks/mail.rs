@@ -16,9 +16,9 @@ use crate::scene::Scene;
 fn smtp_servers_are_checked_with_and_without_tls() {
     let mut upgrading = MailServer::start_with(Protection::StartTls, None);
     let implicit = MailServer::start_with(Protection::Wrapped, None);
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (plain, submission, smtps) = (
-        scene.mail.address(),
+        scene.mail().address(),
         upgrading.address(),
         implicit.address(),
     );
@@ -67,7 +67,7 @@ fn imap_and_pop3_servers_are_checked_and_warn_of_an_expiring_certificate() {
         certificate.not_after = (SystemTime::now() + Duration::from_secs(10 * 86_400)).into();
     });
     let dovecot = Dovecot::start(&identity);
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     fs::write(scene.up.folder().join("ca.pem"), authority.pem()).unwrap();
     let mut cases = Vec::new();
     for (flag, other, ports) in [

@@ -10,8 +10,8 @@ use crate::scene::{SOON, Scene};
 #[test]
 fn an_ssh_server_is_up_while_it_identifies_itself() {
     let mut sshd = Sshd::start();
-    let scene = Scene::start();
-    let (address, smtp) = (sshd.address(), scene.mail.address());
+    let scene = Scene::with_email();
+    let (address, smtp) = (sshd.address(), scene.mail().address());
     assert_cases(
         &scene.cli,
         &[

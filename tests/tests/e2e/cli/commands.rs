@@ -84,7 +84,7 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
 
 #[test]
 fn a_check_by_hand_prints_what_each_region_saw_and_exits_by_it() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     let rows = scene.cli.rows(&["monitor", "check", "site"]);
@@ -109,7 +109,7 @@ fn a_check_by_hand_prints_what_each_region_saw_and_exits_by_it() {
 
 #[test]
 fn one_backend_is_watched_by_its_address_for_the_name_of_the_url() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (good, bad) = (Target::start(), Target::start());
     // No name server knows the site; nobody is asked for it.
     let url = "http://shop.example/health";
@@ -152,7 +152,7 @@ fn a_check_by_hand_is_judged_by_the_quorum_of_its_monitor_or_the_one_given() {
 
 #[test]
 fn an_incident_is_acknowledged_and_refuses_to_be_closed_while_its_monitor_is_down() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
@@ -193,7 +193,7 @@ fn an_incident_is_acknowledged_and_refuses_to_be_closed_while_its_monitor_is_dow
 
 #[test]
 fn tables_keep_to_eighty_columns_and_routes_say_who_is_told() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("a-monitor-with-quite-a-long-name", &target.url(), &[]);
     scene.cli.ok(&[

@@ -190,7 +190,7 @@ fn alternatives(command: &str) -> Vec<String> {
 
 #[test]
 fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_printed() {
-    let scene = Scene::start_with(|options, _| options.args(&["--demo"]));
+    let scene = Scene::with_email_and(|options, _| options.args(&["--demo"]));
     let mut documented = Documented::read();
     let mut run = |line: &[&str]| {
         let printed = scene.cli.json(line);

@@ -37,7 +37,7 @@ fn follow(name: &str, start: fn(&Databases) -> Application) {
     write_files(&reader, name, &page);
     let mut databases = Databases::start();
     let application = start(&databases);
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     reader.link(&scene.up.data(), "vigilmon-data");
     let port = ports::free();
     let receiver = start_receiver(&reader, &page, port);

@@ -16,7 +16,7 @@ const TYPED_APART: &str = "Sto\u{308}rung";
 
 #[test]
 fn names_in_any_script_are_kept_in_messages_files_pages_and_tables() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let hook = scene.receiver.url(HOOK);
     let channel = ["channel", "add", "Störungsdienst", "--webhook", &hook];

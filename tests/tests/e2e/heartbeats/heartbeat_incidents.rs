@@ -21,7 +21,7 @@ fn status(scene: &Scene, name: &str) -> Value {
 
 #[test]
 fn a_failure_is_told_at_once_and_once_and_the_next_success_ends_it() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let url = add(
         &scene,
         "import",
@@ -57,7 +57,7 @@ fn a_failure_is_told_at_once_and_once_and_the_next_success_ends_it() {
 
 #[test]
 fn a_run_that_takes_too_long_is_told_while_it_runs_and_its_late_end_ends_it() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let limit = Duration::from_secs(2);
     let url = add(&scene, "export", &["--every", "1h", "--max-run", "2s"]);
     ping(&format!("{url}/start?rid=quick"));
@@ -83,7 +83,7 @@ fn a_run_that_takes_too_long_is_told_while_it_runs_and_its_late_end_ends_it() {
 
 #[test]
 fn a_job_that_dies_in_every_run_is_missed_and_what_is_missing_is_told() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let url = add(&scene, "rotate", &["--every", "4s"]);
     ping(&url);
     // As all snippets do it: each run with an id of its own.
@@ -115,7 +115,7 @@ fn a_job_that_dies_in_every_run_is_missed_and_what_is_missing_is_told() {
 
 #[test]
 fn an_incident_of_a_heartbeat_is_taken_explained_and_closed_by_hand() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let url = add(&scene, "backup", &["--every", "1s"]);
     ping(&url);
     let opened = scene.wait_for("incident.opened", "backup");
@@ -154,7 +154,7 @@ fn an_incident_of_a_heartbeat_is_taken_explained_and_closed_by_hand() {
 
 #[test]
 fn routes_tell_of_heartbeats_as_of_monitors_and_both_have_one_name_space() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     let route = ["route", "add", "jobs", "--label", "team=jobs", "--to", MAIL];
     scene.cli.ok(&route);

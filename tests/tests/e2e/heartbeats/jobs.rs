@@ -29,7 +29,7 @@ struct Night {
 impl Night {
     /// Starts everything; `path` is how the tutorial writes the ping URL's.
     fn start(name: &'static str, path: &str, start: fn(&str) -> Application) -> Self {
-        let scene = Scene::start();
+        let scene = Scene::with_email();
         let (slack, discord) = (Slack::start(), Discord::start());
         let cli = &scene.cli;
         cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);

@@ -66,7 +66,7 @@ fn every_is_the_whole_allowance_unless_a_grace_is_given_so_25h_tolerates_a_daily
 
 #[test]
 fn a_missed_message_shows_the_interval_and_the_age_of_the_last_ping() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let cli = &scene.cli;
     let url = cli.ok(&["heartbeat", "add", "nightly_cleanup", "--every", "3s"]);
     ping(url.trim());

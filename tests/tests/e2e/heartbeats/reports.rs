@@ -9,7 +9,10 @@ use super::{Ward, pings, signals};
 /// What curl prints.
 #[track_caller]
 fn curl(arguments: &[&str]) -> String {
-    let done = Command::new("curl").arg("-sS").args(arguments).output();
+    let done = Command::new(vigilmon_tests::programs::system("curl"))
+        .arg("-sS")
+        .args(arguments)
+        .output();
     let done = done.expect("curl is installed");
     let said = String::from_utf8_lossy(&done.stderr);
     assert!(done.status.success(), "{arguments:?}: {said}");

@@ -147,7 +147,7 @@ fn the_units_of_systemd_are_good_and_say_how_a_job_ended() {
     }
     for (name, _) in &units {
         let path = desk.reader.folder().join(name);
-        let done = Command::new("systemd-analyze")
+        let done = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .arg("verify")
             .arg(&path)
             .output();
@@ -159,7 +159,7 @@ fn the_units_of_systemd_are_good_and_say_how_a_job_ended() {
         .1
         .lines()
         .find_map(|line| line.strip_prefix("OnCalendar="));
-    let known = Command::new("systemd-analyze")
+    let known = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
         .args(["calendar", calendar.unwrap()])
         .output();
     assert!(known.unwrap().status.success(), "{calendar:?}");
@@ -404,25 +404,8 @@ fn the_program_in_rust_pings_when_the_job_is_done_and_when_it_failed() {
 struct Crates(Vec<(String, String)>);
 
 impl Crates {
-    /// Asks cargo what this suite was built with, which builds nothing.
     fn of_this_suite() -> Self {
-        let here = std::env::current_exe().unwrap();
-        let is_release = here.components().any(|part| part.as_os_str() == "release");
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.current_dir(programs::tests().parent().unwrap());
-        cargo.args([
-            "test",
-            "--no-run",
-            "--locked",
-            "--offline",
-            "--message-format=json",
-        ]);
-        cargo.args(["--workspace", "--test", "e2e"]);
-        cargo.args(is_release.then_some("--release"));
-        let done = cargo.output().unwrap();
-        let said = String::from_utf8_lossy(&done.stderr);
-        assert!(done.status.success(), "{said}");
-        let messages = String::from_utf8_lossy(&done.stdout);
+        let messages = std::fs::read_to_string(programs::build_messages()).unwrap();
         let messages = messages
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok());

@@ -41,7 +41,7 @@ pub(crate) fn restore(file: &Path, data: &Path, keys: Option<&Path>) -> (i32, St
 
 #[test]
 fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (site, other) = (Target::start(), Target::start());
     scene.watch("site", &site.url(), &[]);
     scene.watch("other", &other.url(), &annotations::FLAGS);
@@ -165,7 +165,7 @@ fn a_backup_that_is_not_whole_or_lacks_its_key_is_refused_and_nothing_is_written
 
 #[test]
 fn the_doctor_says_what_is_wrong_and_exits_by_it() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let well = scene.cli.run(&["doctor"]);
     assert_eq!(well.code, 0, "{well:#?}");
     assert!(
@@ -188,7 +188,7 @@ fn the_doctor_says_what_is_wrong_and_exits_by_it() {
     ];
     scene.cli.ok(&["region", "add", "eu-north"]);
     scene.cli.ok(&add);
-    scene.mail.stop();
+    scene.mail.as_mut().unwrap().stop();
     let found = || -> Vec<Value> {
         let done = scene.cli.run(&["doctor", "-o", "json"]);
         assert_eq!(done.code, 1, "{done:#?}");
@@ -239,7 +239,7 @@ fn completions_and_manual_pages_are_read_by_those_who_use_them() {
     let mut count = 0;
     for page in fs::read_dir(&pages).unwrap() {
         let page = page.unwrap().path();
-        let read = Command::new("groff")
+        let read = Command::new(vigilmon_tests::programs::system("groff"))
             .args(["-K", "utf8", "-man", "-ww", "-Tutf8", "-z"])
             .arg(&page)
             .output();

@@ -112,7 +112,7 @@ fn systemd_takes_the_units_and_calls_them_well_shut_in() {
         let built = unit.replace(&installed, program(name).to_str().unwrap());
         let file = folder.path().join(format!("{name}.service"));
         fs::write(&file, built).unwrap();
-        let verified = Command::new("systemd-analyze")
+        let verified = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .arg("verify")
             .arg(&file)
             .output()
@@ -122,7 +122,7 @@ fn systemd_takes_the_units_and_calls_them_well_shut_in() {
             verified.status.success() && said.is_empty(),
             "{name}: {said}"
         );
-        let shut_in = Command::new("systemd-analyze")
+        let shut_in = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .args([
                 "security",
                 "--offline=true",

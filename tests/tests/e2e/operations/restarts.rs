@@ -34,7 +34,7 @@ killed_at! {
 
 #[test]
 fn a_restart_with_all_up_says_nothing() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
 
@@ -68,7 +68,7 @@ fn a_restart_during_an_incident_sends_no_second_message_and_the_recovery_comes()
 
 #[test]
 fn why_an_incident_opened_reads_the_same_after_a_restart_and_an_edit() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
@@ -95,7 +95,7 @@ fn why_an_incident_opened_reads_the_same_after_a_restart_and_an_edit() {
 
 fn the_message_comes_once_although_killed_at(point: &str, passages: &[u32]) {
     for passages in passages {
-        let scene = &mut Scene::start_with(|options, folder| {
+        let scene = &mut Scene::with_email_and(|options, folder| {
             let armed = folder.join("armed");
             options.fault(&format!("{point}:{passages}@{}", armed.display()))
         });

@@ -13,7 +13,7 @@ const CANARY: &str = "canary5f1c";
 
 #[test]
 fn a_secret_is_used_and_never_shown() {
-    let mut scene = Scene::start();
+    let mut scene = Scene::with_email();
     let target = Target::start();
     let host = target.url().trim_start_matches("http://").to_owned();
     let url = format!("http://user:{CANARY}-password@{host}?key={CANARY}-query");
@@ -61,7 +61,7 @@ fn a_secret_is_used_and_never_shown() {
     for message in scene.receiver.messages(HOOK) {
         clean("a webhook", &String::from_utf8_lossy(&message.raw));
     }
-    for mail in scene.mail.messages() {
+    for mail in scene.mail().messages() {
         clean("a mail", &format!("{mail:?}"));
     }
     clean("the log", &scene.up.process().log());
@@ -71,7 +71,7 @@ fn a_secret_is_used_and_never_shown() {
 
 #[test]
 fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let (old, new) = (Target::start(), Target::start());
     scene.watch("site", &old.url(), &["--bearer", CANARY]);
     let moved = scene
@@ -86,7 +86,7 @@ fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
 #[test]
 fn the_data_folder_is_its_owners_only() {
     use std::os::unix::fs::PermissionsExt;
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let data = scene.up.data();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&data), 0o700);
@@ -101,7 +101,7 @@ fn the_data_folder_is_its_owners_only() {
 
 #[test]
 fn every_agent_says_who_asks() {
-    let scene = Scene::start();
+    let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
     target.wait_for_hits(&REGIONS, 1, SOON);

@@ -80,7 +80,7 @@ impl Container {
     /// The response headers and body, as the client receives them.
     fn curl(&self, arguments: &[&str]) -> String {
         // Port 9000 is mapped to 8440, as with `docker run -p 9000:8440`.
-        let plan = Plan::new("curl")
+        let plan = Plan::system("curl")
             .args(["-sSi", "--connect-to", ":9000:10.77.0.1:8440"])
             .args(arguments)
             .folder(self.folder.path())
@@ -208,7 +208,7 @@ fn in_terminal(folder: &TempDir, before: &[OsString]) -> Process {
         .collect();
     let arguments = "up --regions local --http 127.0.0.1:0 --grpc 127.0.0.1:0";
     let line = format!("exec {} {arguments}", words.join(" "));
-    let plan = Plan::new("script")
+    let plan = Plan::system("script")
         .args(["--quiet", "--flush", "--command", &line, "/dev/null"])
         .env("SHELL", "/bin/sh")
         .folder(folder.path());

@@ -16,7 +16,7 @@ macro_rules! on_every_engine {
                 super::$name(&mut crate::store::tests::bed::Bed::memory().await).await;
             })*
         }
-        mod postgres {
+        mod with_postgres {
             $(#[tokio::test]
             async fn $name() {
                 super::$name(&mut crate::store::tests::bed::Bed::postgres().await).await;

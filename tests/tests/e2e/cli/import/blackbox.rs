@@ -365,7 +365,7 @@ fn imported_ping_monitors_agree_with_the_exporter() {
         ("impatient", "10.77.0.99".to_owned(), DOWN),
     ];
     assert_agreement(&machine.cli(), modules, &cases, |module, target| {
-        let curl = Plan::new("curl").args(["-s", &exporter.probe_url(module, target)]);
+        let curl = Plan::system("curl").args(["-s", &exporter.probe_url(module, target)]);
         let output = curl.within(&within).command().output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     });

@@ -40,7 +40,7 @@ struct Writer(Child);
 
 impl Writer {
     fn start(directory: &Path, rows: &str, repeated: &str) -> Self {
-        let child = Command::new("python3")
+        let child = Command::new(vigilmon_tests::programs::system("python3"))
             .args(["-c", WRITER])
             .arg(directory.join("kuma.db"))
             .args([&format!("{SCHEMA}{rows}"), repeated])

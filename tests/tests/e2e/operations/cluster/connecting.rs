@@ -259,7 +259,7 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
         "req -newkey rsa:2048 -nodes -subj /CN=mon -keyout mon.key -out mon.csr",
         "x509 -req -in mon.csr -CA ca.pem -CAkey ca.key -set_serial 2 -out mon.pem",
     ] {
-        let mut openssl = Command::new("openssl");
+        let mut openssl = Command::new(vigilmon_tests::programs::system("openssl"));
         let output = openssl
             .args(arguments.split(' '))
             .current_dir(folder.path())

@@ -209,7 +209,7 @@ fn pinging(url: &str, meanwhile: impl FnOnce()) -> Vec<Pinged> {
 
 /// All that `curl` prints.
 fn curl(arguments: &[&str]) -> String {
-    let done = Command::new("curl")
+    let done = Command::new(vigilmon_tests::programs::system("curl"))
         .args(["-sS", "-m", "10", "--noproxy", "*"])
         .args(arguments)
         .output()

@@ -1,0 +1,161 @@
+//! Runs the selected tests concurrently and reports their results.
+
+use std::cmp::Reverse;
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+use std::{fmt, fs, thread};
+
+use tempfile::NamedTempFile;
+use vigilmon_tests::postgres::Postgres;
+use vigilmon_tests::{database, programs};
+
+use crate::table::{Level, Row, Schedule, Store};
+use crate::{BROWSER, Flags};
+
+const SLOWEST_SHOWN: usize = 20;
+
+/// One run of one test.
+pub(crate) struct Job<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) row: &'a Row,
+    pub(crate) store: Store,
+}
+
+/// A phase starts when the previous one has finished.
+#[derive(Eq, Ord, PartialEq, PartialOrd)]
+struct Phase {
+    in_browser: bool,
+    is_timed: bool,
+}
+
+impl Phase {
+    fn concurrency(&self) -> usize {
+        match (self.in_browser, self.is_timed) {
+            // These tests mostly wait.
+            (false, false) => usize::MAX,
+            (false, true) => 8,
+            (true, false) => 3,
+            (true, true) => 1,
+        }
+    }
+}
+
+struct Outcome {
+    job: String,
+    passed: bool,
+    elapsed: Duration,
+}
+
+/// Returns whether all tests passed.
+pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
+    println!("running {} tests", jobs.len());
+    let uses_postgres = jobs.iter().any(|job| job.store == Store::POSTGRES);
+    let postgres = uses_postgres.then(database::start_server);
+    jobs.sort_by_key(|job| (job.phase(), job.row.schedule));
+    let outcomes = Mutex::new(Vec::new());
+    for phase in jobs.chunk_by(|a, b| a.phase() == b.phase()) {
+        let queue = Mutex::new(phase.iter());
+        let next = || queue.lock().unwrap().next();
+        thread::scope(|scope| {
+            for _ in 0..phase[0].phase().concurrency().min(flags.test_threads.get()) {
+                scope.spawn(|| {
+                    while let Some(job) = next() {
+                        let outcome = job.run(flags, postgres.as_ref());
+                        outcomes.lock().unwrap().push(outcome);
+                    }
+                });
+            }
+        });
+    }
+    report(outcomes.into_inner().unwrap(), flags)
+}
+
+fn report(mut outcomes: Vec<Outcome>, flags: &Flags) -> bool {
+    let total = outcomes.len();
+    if total > SLOWEST_SHOWN && flags.level != Some(Level::Quick) {
+        println!("\nslowest tests:");
+        outcomes.sort_by_key(|outcome| Reverse(outcome.elapsed));
+        for outcome in &outcomes[..SLOWEST_SHOWN] {
+            println!("{:5}s  {}", outcome.elapsed.as_secs(), outcome.job);
+        }
+    }
+    outcomes.retain(|outcome| !outcome.passed);
+    println!();
+    for outcome in &outcomes {
+        println!("FAILED  {}", outcome.job);
+    }
+    let failed = outcomes.len();
+    let result = if failed == 0 { "ok" } else { "FAILED" };
+    println!(
+        "test result: {result}. {} passed; {failed} failed",
+        total - failed
+    );
+    failed == 0
+}
+
+impl Job<'_> {
+    pub(crate) fn level(&self) -> Level {
+        match self.store {
+            Store::POSTGRES => Level::Full,
+            _ => self.row.level,
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        Phase {
+            in_browser: self.name.starts_with(BROWSER),
+            is_timed: self.row.schedule == Schedule::Timed,
+        }
+    }
+
+    fn run(&self, flags: &Flags, postgres: Option<&Postgres>) -> Outcome {
+        let (executable, name) = match self.name.strip_prefix(BROWSER) {
+            Some(name) => (&flags.web, name),
+            None => (&flags.e2e, self.name),
+        };
+        // Reading from a pipe would also wait for any process that the test leaves behind.
+        let log = NamedTempFile::new().expect("a temporary file can be created");
+        let stream = || log.as_file().try_clone().expect("a file can be shared");
+        let mut command = Command::new(executable);
+        // With only one thread, the test would not run in a thread that has its name.
+        command
+            .args(["--exact", name, "--no-capture", "--test-threads=2"])
+            .env("VIGILMON_TEST_STORE", self.store.name)
+            .env("VIGILMON_TEST_OWNERS", self.store.owners)
+            .envs(postgres.map(|server| (database::SHARED_PORT, server.port().to_string())))
+            .envs((self.level() == Level::Quick).then_some((programs::QUICK, "1")))
+            .current_dir(programs::tests())
+            .stdin(Stdio::null())
+            .stdout(stream())
+            .stderr(stream());
+        let started = Instant::now();
+        let status = command.status().expect("the test can be started");
+        let elapsed = started.elapsed();
+        let output = fs::read(log.path()).expect("the log can be read");
+        let output = String::from_utf8_lossy(&output);
+        // An ignored test also exits with 0.
+        let passed = status.success() && output.contains(" 1 passed");
+        let result = if passed { "ok" } else { "FAILED" };
+        let details = if passed && !flags.show_output {
+            ""
+        } else {
+            &output
+        };
+        println!("test {self} ... {result} ({elapsed:.1?}){details}");
+        Outcome {
+            job: self.to_string(),
+            passed,
+            elapsed,
+        }
+    }
+}
+
+impl fmt::Display for Job<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.store {
+            Store::POSTGRES => write!(f, "{} [postgres]", self.name),
+            _ => f.write_str(self.name),
+        }
+    }
+}

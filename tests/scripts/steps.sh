@@ -1,0 +1,69 @@
+# shellcheck shell=bash disable=SC2154  # tests/run sets the directories
+# Runs steps in the foreground or the background, and prints their wall and CPU times at exit.
+
+scratch=$(mktemp -d "$target/tests/run.XXXXXX")
+current=
+background_pid=
+epilogue=
+
+# Sets `cpu` to the CPU seconds of this shell's finished child processes.
+read_cpu() {
+    local stat
+    read -ra stat <"/proc/$BASHPID/stat"
+    cpu=$(((stat[15] + stat[16]) / 100))
+}
+
+end_step() {
+    [[ $current ]] || return 0
+    read_cpu
+    printf '%6ds %6ds  %-6s  %s\n' "$((SECONDS - started))" "$((cpu - cpu_before))" "$1" "$current" >>"$scratch/summary"
+    current=
+}
+
+# step NAME COMMAND...: the first failure ends the run.
+step() {
+    read_cpu
+    current=$1 started=$SECONDS cpu_before=$cpu
+    shift
+    printf '\n==> %s\n' "$current"
+    "$@"
+    end_step ok
+}
+
+# Runs a function in its own process group, using only CPU time that no other process needs.
+start_background() {
+    set -m
+    (
+        trap 'end_step FAILED' EXIT
+        trap 'current=; exit' TERM
+        self=$BASHPID
+        chrt --idle --pid 0 "$self" || renice -n 19 -p "$self"
+        "$@"
+    ) </dev/null >"$scratch/background.log" 2>&1 &
+    background_pid=$!
+    set +m
+}
+
+wait_for_background() {
+    local pid=$background_pid
+    tail -n +1 -f --pid "$pid" "$scratch/background.log"
+    background_pid=
+    wait "$pid"
+}
+
+finish() {
+    local code=$?
+    end_step FAILED
+    if [[ $background_pid ]]; then
+        kill -- "-$background_pid" 2>/dev/null || cat "$scratch/background.log"
+    fi
+    if [[ -f $scratch/summary ]]; then
+        read_cpu
+        printf '\n   wall     CPU\n%s\n%6ds %6ds  total\n\n' "$(<"$scratch/summary")" "$SECONDS" "$cpu"
+        echo "steps: $(grep -c ' ok ' "$scratch/summary") passed, $(grep -c FAILED "$scratch/summary") failed"
+    fi
+    ((code)) || printf '%s' "$epilogue"
+    rm -rf "$scratch"
+}
+trap finish EXIT
+trap 'exit 130' INT TERM

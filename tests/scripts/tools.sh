@@ -1,0 +1,131 @@
+# shellcheck shell=bash disable=SC2154  # tests/run sets the directories and options
+# Finds and installs the tools that tests need. Only `install_packages` changes the system.
+
+# Each entry is PROGRAM=PACKAGE, or one word if the program and its Debian package have the same name.
+declare -A system_tools=(
+    [lint]='shellcheck python3-venv node=nodejs'
+    [unit]='postgresql openssl'
+    [e2e]='postgresql python3-venv node=nodejs pgbouncer redis-server nginx=nginx-light dnsmasq=dnsmasq-base
+        prometheus-alertmanager prometheus-blackbox-exporter nft=nftables tinyproxy=tinyproxy-bin microsocks
+        mariadbd=mariadb-server-core mariadb=mariadb-client-core imap=dovecot-imapd pop3=dovecot-pop3d mosquitto
+        sshd=openssh-server openssl curl jq ip=iproute2 groff=groff-base chromium chromedriver=chromium-driver
+        systemd-analyze=systemd crontab=cron'
+    [deploy]='postgresql aardvark-dns strip=binutils buildah busybox update-ca-certificates=ca-certificates curl
+        dh=debhelper ip=iproute2 iptables lintian mmdebstrap netavark podman pgrep=procps prometheus runc shellcheck
+        systemd-nspawn=systemd-container'
+    [bench]='postgresql python3-venv wrk curl nginx=nginx-light prometheus-blackbox-exporter'
+)
+
+is_installed() {
+    local PATH=$PATH:/usr/sbin:/sbin:/usr/lib/dovecot:/usr/libexec/dovecot:/usr/lib/podman
+    case $1 in
+        postgresql) compgen -G '/usr/lib/postgresql/*/bin/postgres' || command -v postgres ;;
+        python3-venv) python3 -c 'import venv, ensurepip' ;;
+        *) command -v "$1" ;;
+    esac &>/dev/null
+}
+
+# require TOOL...: installs the missing tools with --install, and otherwise fails with the command for them.
+require() {
+    local tool missing=()
+    for tool; do
+        is_installed "${tool%=*}" || [[ " ${missing[*]} " == *" ${tool#*=} "* ]] || missing+=("${tool#*=}")
+    done
+    ((${#missing[@]})) || return 0
+    if ((install)) && command -v apt-get >/dev/null; then
+        install_packages "${missing[@]}"
+        return
+    fi
+    fail "these Debian packages, or their equivalents, are missing:
+
+$(fold -s -w 76 <<<"${missing[*]}" | sed 's/^/    /')
+
+To install them with apt, without starting or enabling their services, run:
+
+    tests/run --install ${arguments[*]}"
+}
+
+# require_for PART...
+require_for() {
+    local part tools=
+    for part; do tools+=" ${system_tools[$part]-}"; done
+    # shellcheck disable=SC2086  # a list of words
+    require $tools
+}
+
+as_root() {
+    if ((EUID == 0)); then "$@"; else sudo "$@"; fi
+}
+
+boot_links() {
+    { compgen -G '/etc/systemd/system/*.wants/*' || true; compgen -G '/etc/rc2.d/S*' || true; } | sort
+}
+
+# Debian starts and enables a service when it is installed. The tests start their own servers instead.
+install_packages() {
+    local stubs=$target/tests/stubs name before link code=0
+    mkdir -p "$stubs"
+    for name in invoke-rc.d deb-systemd-invoke; do ln -sf /bin/true "$stubs/$name"; done
+    before=$(boot_links)
+    as_root apt-get update -q
+    as_root env DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 apt-get install -q -y --no-install-recommends \
+        -o "DPkg::Path=$stubs:/usr/sbin:/usr/bin:/sbin:/bin" "$@" || code=$?
+    for link in $(comm -13 <(echo "$before") <(boot_links)); do
+        case $link in
+            /etc/rc2.d/*) as_root update-rc.d "${link#/etc/rc2.d/S??}" disable ;;
+            *) as_root rm -f "$link" ;;
+        esac
+    done
+    return "$code"
+}
+
+install_python() {
+    local wanted
+    wanted=$(cat tests/requirements.txt; python3 --version)
+    [[ -f $python/wanted && $(<"$python/wanted") == "$wanted" ]] && return 0
+    rm -rf "$python"
+    python3 -m venv "$python"
+    "$python/bin/pip" install -q --disable-pip-version-check --no-deps -r tests/requirements.txt
+    "$python/bin/pip" check
+    printf '%s\n' "$wanted" >"$python/wanted"
+}
+
+# The OIDC provider needs Node.js 20.18 or newer, which added URL.parse. Debian 12 has version 18.
+install_node_packages() {
+    local wanted PATH=$node/runtime/bin:$PATH
+    wanted=$(<tests/package-lock.json)
+    [[ -x $node/node && -f $node/wanted && $(<"$node/wanted") == "$wanted" ]] && return 0
+    rm -rf "$node"
+    mkdir -p "$node"
+    if node -e 'process.exit(URL.parse ? 0 : 1)'; then
+        require npm
+    elif command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$node/runtime" --override-channels -c conda-forge nodejs=22
+        hash -r
+    else
+        fail "Node.js $(node --version) is too old; install version 20.18 or newer, or micromamba"
+    fi
+    cp tests/package.json tests/package-lock.json "$node"
+    (cd "$node" && npm ci --ignore-scripts --no-audit --no-fund)
+    ln -s "$(command -v node)" "$node/node"
+    printf '%s\n' "$wanted" >"$node/wanted"
+}
+
+install_conda() {
+    local wanted=(actionlint=1.7.12 docker-compose=5.5.1 etcd=3.4.16 kubernetes-client=1.34.3 kubernetes-helm=4.2.0
+        kubernetes-server=1.34.3 zizmor=1.23.1)
+    [[ -f $conda/wanted && $(<"$conda/wanted") == "${wanted[*]}" ]] && return 0
+    rm -rf "$conda"
+    micromamba create -q -y -p "$conda" --override-channels -c conda-forge "${wanted[@]}"
+    echo "${wanted[*]}" >"$conda/wanted"
+}
+
+# Creates the Debian 12 system in which the packages are installed.
+install_debian_root() {
+    local root=$artifacts/debian-root
+    [[ -d $root ]] && return 0
+    rm -rf "$root.new"
+    mkdir -p "$artifacts"
+    mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus,procps bookworm "$root.new"
+    mv "$root.new" "$root"
+}
