@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [lint, sim, unit e2e deploy]
+        parts: [quick, lint, sim, unit e2e deploy]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -32,5 +32,6 @@ jobs:
         env:
           PARTS: ${{ matrix.parts }}
         run: |
-          read -ra parts <<<"$PARTS"
+          read -ra parts <<<"${PARTS#quick}"
+          if [[ $GITHUB_REF_TYPE == tag && $PARTS == *e2e* ]]; then parts+=(--all-stores); fi
           .github/in-debian env CARGO_INCREMENTAL=0 RUST_BACKTRACE=1 tests/run --install "${parts[@]}"

@@ -18,7 +18,7 @@ use table::{Level, Table};
 const BROWSER: &str = "browser::";
 
 #[derive(Parser)]
-#[command(bin_name = "tests/run e2e --")]
+#[command(override_usage = "tests/run e2e -- [OPTIONS] [FILTERS]...")]
 struct Flags {
     #[arg(long, hide = true, env = "VIGILMON_TEST_E2E")]
     e2e: PathBuf,
@@ -38,7 +38,7 @@ struct Flags {
     /// Omit the tests whose name contains this string
     #[arg(long)]
     skip: Vec<String>,
-    /// Match whole test names, with or without the group
+    /// Match the end of test names instead of any part
     #[arg(long)]
     exact: bool,
     /// List the selected tests without running them
@@ -47,6 +47,9 @@ struct Flags {
     /// Also print the output of tests that pass
     #[arg(long, aliases = ["nocapture", "no-capture"])]
     show_output: bool,
+    /// Print only the tests that fail
+    #[arg(long, short)]
+    quiet: bool,
     /// Maximum number of concurrent tests
     #[arg(long, default_value = "12")]
     test_threads: NonZeroUsize,
@@ -54,9 +57,9 @@ struct Flags {
 
 impl Flags {
     fn selects(&self, name: &str, level: Level) -> bool {
-        let (group, rest) = name.split_once("::").expect("a test is in a group");
+        let (group, _) = name.split_once("::").expect("a test is in a group");
         let matches = |filter: &String| match self.exact {
-            true => filter == name || filter == rest,
+            true => name.ends_with(filter),
             false => name.contains(filter),
         };
         self.level.is_none_or(|selected| selected == level)

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use std::{fmt, fs, thread};
 
@@ -14,6 +15,8 @@ use crate::table::{Level, Row, Schedule, Store};
 use crate::{BROWSER, Flags};
 
 const SLOWEST_SHOWN: usize = 20;
+/// A test that runs this long is reported, in case it hangs.
+const SLOW: Duration = Duration::from_secs(300);
 
 /// One run of one test.
 pub(crate) struct Job<'a> {
@@ -130,7 +133,16 @@ impl Job<'_> {
             .stdout(stream())
             .stderr(stream());
         let started = Instant::now();
-        let status = command.status().expect("the test can be started");
+        let (sender, finished) = mpsc::channel();
+        thread::spawn(move || sender.send(command.status().expect("the test can be started")));
+        let status = loop {
+            match finished.recv_timeout(SLOW) {
+                Err(RecvTimeoutError::Timeout) => {
+                    println!("test {self} is still running; see {}", log.path().display())
+                }
+                status => break status.expect("the test was started"),
+            }
+        };
         let elapsed = started.elapsed();
         let output = fs::read(log.path()).expect("the log can be read");
         let output = String::from_utf8_lossy(&output);
@@ -142,7 +154,9 @@ impl Job<'_> {
         } else {
             &output
         };
-        println!("test {self} ... {result} ({elapsed:.1?}){details}");
+        if !(passed && flags.quiet) {
+            println!("test {self} ... {result} ({elapsed:.1?}){details}");
+        }
         Outcome {
             job: self.to_string(),
             passed,

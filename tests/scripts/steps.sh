@@ -6,7 +6,8 @@ current=
 background_pid=
 epilogue=
 
-# Sets `cpu` to the CPU seconds of this shell's finished child processes.
+# Sets `cpu` to the CPU seconds of this shell's finished child processes. The background steps
+# are included in the step during which they end.
 read_cpu() {
     local stat
     read -ra stat <"/proc/$BASHPID/stat"
@@ -16,12 +17,13 @@ read_cpu() {
 end_step() {
     [[ $current ]] || return 0
     read_cpu
-    printf '%6ds %6ds  %-6s  %s\n' "$((SECONDS - started))" "$((cpu - cpu_before))" "$1" "$current" >>"$scratch/summary"
+    printf '%6ds %6ds  %-7s  %s\n' "$((SECONDS - started))" "$((cpu - cpu_before))" "$1" "$current" >>"$scratch/summary"
     current=
 }
 
 # step NAME COMMAND...: the first failure ends the run.
 step() {
+    if [[ $background_pid ]] && ! kill -0 "$background_pid" 2>/dev/null; then wait_for_background; fi
     read_cpu
     current=$1 started=$SECONDS cpu_before=$cpu
     shift
@@ -35,7 +37,7 @@ start_background() {
     set -m
     (
         trap 'end_step FAILED' EXIT
-        trap 'current=; exit' TERM
+        trap 'current=; exit 143' TERM
         self=$BASHPID
         chrt --idle --pid 0 "$self" || renice -n 19 -p "$self"
         "$@"
@@ -53,6 +55,7 @@ wait_for_background() {
 
 finish() {
     local code=$?
+    disable_new_services
     end_step FAILED
     if [[ $background_pid ]]; then
         kill -- "-$background_pid" 2>/dev/null || cat "$scratch/background.log"
@@ -66,4 +69,4 @@ finish() {
     rm -rf "$scratch"
 }
 trap finish EXIT
-trap 'exit 130' INT TERM
+trap 'end_step stopped; exit 130' INT TERM

@@ -32,7 +32,8 @@ require() {
         is_installed "${tool%=*}" || [[ " ${missing[*]} " == *" ${tool#*=} "* ]] || missing+=("${tool#*=}")
     done
     ((${#missing[@]})) || return 0
-    if ((install)) && command -v apt-get >/dev/null; then
+    if ((install)); then
+        command -v apt-get >/dev/null || fail "--install needs apt; install the equivalents of ${missing[*]} yourself"
         install_packages "${missing[@]}"
         return
     fi
@@ -63,26 +64,34 @@ boot_links() {
 
 # Debian starts and enables a service when it is installed. The tests start their own servers instead.
 install_packages() {
-    local stubs=$target/tests/stubs name before link code=0
+    local stubs=$target/tests/stubs name
     mkdir -p "$stubs"
     for name in invoke-rc.d deb-systemd-invoke; do ln -sf /bin/true "$stubs/$name"; done
-    before=$(boot_links)
+    boot_links >"$scratch/boot-links"
     as_root apt-get update -q
     as_root env DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 apt-get install -q -y --no-install-recommends \
-        -o "DPkg::Path=$stubs:/usr/sbin:/usr/bin:/sbin:/bin" "$@" || code=$?
-    for link in $(comm -13 <(echo "$before") <(boot_links)); do
+        -o "DPkg::Path=$stubs:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
+    disable_new_services
+}
+
+# Also runs at exit, in case the installation failed or was interrupted.
+disable_new_services() {
+    local link
+    [[ -f $scratch/boot-links ]] || return 0
+    for link in $(boot_links | comm -13 "$scratch/boot-links" -); do
         case $link in
             /etc/rc2.d/*) as_root update-rc.d "${link#/etc/rc2.d/S??}" disable ;;
             *) as_root rm -f "$link" ;;
         esac
     done
-    return "$code"
+    rm "$scratch/boot-links"
 }
 
 install_python() {
     local wanted
-    wanted=$(cat tests/requirements.txt; python3 --version)
-    [[ -f $python/wanted && $(<"$python/wanted") == "$wanted" ]] && return 0
+    wanted=$(<tests/requirements.txt)
+    [[ -f $python/wanted && $(<"$python/wanted") == "$wanted" ]] && "$python/bin/python" -c 'import pip' && return 0
+    echo "installing Python packages in $python"
     rm -rf "$python"
     python3 -m venv "$python"
     "$python/bin/pip" install -q --disable-pip-version-check --no-deps -r tests/requirements.txt

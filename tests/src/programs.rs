@@ -96,7 +96,7 @@ pub fn tests() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The folder that `tests/run` names, or the one that it would.
+/// The path in a variable, or otherwise a path in the target directory.
 fn place(variable: &str, otherwise: &str) -> PathBuf {
     if let Some(named) = std::env::var_os(variable) {
         return named.into();
