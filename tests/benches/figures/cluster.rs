@@ -9,7 +9,7 @@ use vigilmon_tests::authority::Authority;
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::command_line::ok;
-use vigilmon_tests::postgres::{self, Postgres};
+use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up, launch_in};
 use vigilmon_tests::{background, ports, wait};
