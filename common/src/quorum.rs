@@ -5,7 +5,7 @@
 //! enough *independent* regions say so at about the same time.
 //!
 //! # The rule
-//! `assigned` is fixed when the monitor is saved: it never shrinks because agents die. With `down`
+//! `assigned` counts the regions that can check the monitor, and includes lost ones. With `down`
 //! and `up` the regions that vote so, and `required` the policy's number:
 //!
 //! | holds                                | means                                             |

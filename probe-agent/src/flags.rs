@@ -93,7 +93,7 @@ pub struct Flags {
         value_delimiter = ','
     )]
     pub references: Vec<String>,
-    /// Maximum number of concurrent checks [default: 512]
+    /// Maximum number of concurrent checks [default: from the open file and memory limits]
     #[arg(long, env = "VIGILMON_CHECKS", value_name = "N")]
     pub checks: Option<String>,
     /// Listen address for /metrics, /health/live and /health/ready [default: disabled]

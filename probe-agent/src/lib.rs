@@ -128,7 +128,7 @@ impl Agent {
         let (sender, status) = watch::channel(Status::default());
         let (control, orders) = mpsc::channel(control::ORDERS_MAX);
         let metrics = Arc::new(Metrics::new(options.region.as_str()));
-        info!(agent = %options.name, region = %options.region, "agent starting");
+        info!(agent = %options.name, region = %options.region, checks = options.limits.checks, "agent starting");
         let capabilities = probe.capabilities().into_iter();
         let clock = AgentClock::start(clock);
         let storage = data.and_then(|path| Storage::start(path, &options, clock.clone()));

@@ -12,6 +12,7 @@ use vigilmon_common::result::{CheckResult, Phases};
 use vigilmon_common::schedule::{self, Ask, DueRun, Now, Scheduler, Target, Ticket};
 use vigilmon_common::session::AgentMessage;
 use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
+use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 
@@ -94,6 +95,10 @@ impl Agent {
             region: sim.world.regions[region].clone(),
             limits: Limits::DEFAULT,
         };
+        let mut limits = schedule::Limits::default();
+        if sim.has(Defect::TenChecksPerHost) {
+            limits.per_destination = 10;
+        }
         sim.record().agents[number].assigned.clear();
         Self {
             sim: sim.clone(),
@@ -101,7 +106,7 @@ impl Agent {
             region,
             dice: Dice(dice.number()),
             clock,
-            scheduler: Scheduler::new(schedule::Limits::default()),
+            scheduler: Scheduler::new(limits),
             session: AgentEnd::new(settings, clock + sim.now()),
             effects: VecDeque::new(),
             link: None,
@@ -227,12 +232,19 @@ impl Agent {
                 self.schedule(schedule::Input::Unassign(change.removes.clone()));
                 self.load.assigned(&self.sim, self.number, &change);
                 let upserts = change.upserts.into_iter().map(|upsert| upsert.assignment);
-                self.schedule(schedule::Input::Assign(upserts.collect()));
+                let world = &self.sim.world;
+                let (denied, accepted): (Vec<_>, Vec<_>) = upserts.partition(|it| {
+                    world.rejects_assignments() && world.declines(self.region, it.check.kind.host())
+                });
+                let mut rejects = change.rejects;
+                rejects.extend(denied.iter().map(|it| Reject {
+                    monitor: it.monitor,
+                    why: RejectWhy::AddressDenied,
+                    text: String::new(),
+                }));
+                self.schedule(schedule::Input::Assign(accepted));
                 if let Some(position) = change.position {
-                    self.session(Input::Applied {
-                        position,
-                        rejects: change.rejects,
-                    });
+                    self.session(Input::Applied { position, rejects });
                 }
             }
             Effect::Run(run) => self.schedule(schedule::Input::Ask(Ask {
@@ -300,11 +312,11 @@ impl Agent {
         );
         for effect in effects {
             if let schedule::Effect::Start(run, ticket) = effect {
-                let same_host = self
+                let overlapping = self
                     .underway
                     .iter()
-                    .filter(|other| other.run.check.kind.host() == run.check.kind.host());
-                self.load.started(&self.sim, &run, same_host.count());
+                    .filter(|other| other.run.monitor == run.monitor);
+                self.load.started(&self.sim, &run, overlapping.count());
                 let (saw, takes) = self.look(&run);
                 self.underway.push(Underway {
                     run,
@@ -322,6 +334,9 @@ impl Agent {
         let (sim, here) = (&self.sim, self.region);
         let target = sim.world.host(sim.world.monitor(run.monitor));
         let answer = self.dice.span(millis(150));
+        if sim.world.declines(here, run.check.kind.host()) {
+            return (Saw::Denied, answer);
+        }
         let mut seen = (Saw::Up, answer);
         for fault in sim.active() {
             seen = match fault.kind {
@@ -359,7 +374,7 @@ impl Agent {
         while let Some(place) = self.underway.iter().position(|check| check.ends <= now) {
             let Underway {
                 run,
-                ticket,
+                mut ticket,
                 started,
                 saw,
                 ..
@@ -379,7 +394,9 @@ impl Agent {
                 }
                 Saw::Down | Saw::Blind => Outcome::Down(Reason::new(ReasonCode::Timeout, "")),
                 Saw::Nothing => Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "")),
+                Saw::Denied => Outcome::Inconclusive(Reason::new(ReasonCode::AddressDenied, "")),
             };
+            ticket.record(&outcome);
             self.session(Input::Produced(CheckResult {
                 monitor: run.monitor,
                 agent: AgentId::from_bytes([0; 16]),

@@ -2,6 +2,7 @@
 //! faults must be told in time; at last nothing may be lost.
 
 mod dependencies;
+mod detection;
 mod rollout;
 
 use std::collections::BTreeSet;
@@ -13,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use vigilmon_common::decide::detection_bound;
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::store::ResultQuery;
+use vigilmon_coordinator::store::{ResultQuery, Stores};
 
 use crate::dice::Dice;
 use crate::faults::{FOR_EVER, Fault, Kind};
@@ -34,7 +35,7 @@ struct Healing<'a> {
     monitors: Vec<(usize, MonitorSpec)>,
 }
 
-pub(crate) async fn run(sim: &Arc<Sim>) {
+pub(crate) async fn run(sim: &Arc<Sim>, stores: &Stores) {
     sleep(SETTLING).await;
     sim.record().outages_were_told(sim);
     let mut healing = Healing::new(sim);
@@ -48,6 +49,13 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
         0 => healing.blind_region().await,
         1 => healing.stopped_job().await,
         _ => healing.broken_region().await,
+    }
+    if World::has_down_after(sim.world.seed) {
+        healing.delayed_alert(stores).await;
+    } else if World::is_crowded(sim.world.seed)
+        || (sim.world.seed % 10 == 3 && !sim.world.has_holds())
+    {
+        healing.hanging_host(stores).await;
     }
     if !sim.world.spare_agents.is_empty() {
         healing.rollout().await;
@@ -136,11 +144,24 @@ impl<'a> Healing<'a> {
         self.sim.faults.lock().unwrap().last_mut().unwrap().until = self.sim.now();
     }
 
-    /// The regions of a monitor that have a living agent.
+    /// The regions of a monitor that have a living agent and can check it.
     fn watching(&self, spec: &MonitorSpec) -> Vec<usize> {
         let mut regions = self.sim.world.regions_of(spec);
         regions.retain(|&region| !self.agents[region].is_empty());
+        regions.retain(|&region| !self.sim.world.declines(region, spec.kind.host()));
         regions
+    }
+
+    fn for_quorum(&self, spec: &MonitorSpec) -> MonitorSpec {
+        self.sim
+            .world
+            .for_quorum(spec, |region| !self.agents[region].is_empty())
+    }
+
+    /// Whether a monitor has no incident, and enough regions to open one.
+    fn can_alert(&self, monitor: usize, spec: &MonitorSpec) -> bool {
+        self.watching(spec).len() >= required(&self.for_quorum(spec))
+            && self.sim.record().monitors[monitor].open.is_none()
     }
 
     fn agents_have_their_monitors(&self) {
@@ -153,7 +174,7 @@ impl<'a> Healing<'a> {
                 &spec.name,
             );
             for (region, agents) in self.agents.iter().enumerate() {
-                let is_wanted = monitor.is_active && self.watching(spec).contains(&region);
+                let is_wanted = monitor.is_active && sim.world.regions_of(spec).contains(&region);
                 let wanted = vec![
                     (spec.meaning(), spec.interval);
                     if is_wanted { agents.len().min(2) } else { 0 }
@@ -185,6 +206,7 @@ impl<'a> Healing<'a> {
         self.regions_are_trusted(slowest + secs(302) * 2).await;
         let began = sim.now();
         for (monitor, spec) in &self.monitors {
+            let spec = &self.for_quorum(spec);
             let (watching, needed) = (self.watching(spec), required(spec));
             let Some(open) = sim.record().monitors[*monitor].open.clone() else {
                 continue;
@@ -243,9 +265,7 @@ impl<'a> Healing<'a> {
                 .monitors
                 .iter()
                 .filter(|(other, _)| sim.world.host(*other) == sim.world.host(*monitor));
-            on_its_host.count() == 1
-                && self.watching(spec).len() >= required(spec)
-                && sim.record().monitors[*monitor].open.is_none()
+            on_its_host.count() == 1 && self.can_alert(*monitor, spec)
         });
         fit.cloned().collect()
     }
@@ -267,6 +287,9 @@ impl<'a> Healing<'a> {
                 self.one_failed_check(monitor, &spec, watching[0]).await;
             }
             sim.count("outages timed");
+            if required(&self.for_quorum(&spec)) < required(&spec) {
+                sim.count("outages timed with a declining region");
+            }
             let began = sim.now();
             let silent = self.dice.percent(50);
             self.strike(Kind::Outage {

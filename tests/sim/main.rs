@@ -55,7 +55,7 @@ const REGRESSIONS: &[u64] = &[
 ];
 /// What the default seeds must reach, or the oracles would judge nothing.
 const HOURS_MIN: f64 = 1000.0;
-const SITUATIONS: [&str; 24] = [
+const SITUATIONS: [&str; 28] = [
     "back-fills",
     "blind regions",
     "escalations",
@@ -70,6 +70,9 @@ const SITUATIONS: [&str; 24] = [
     "outages that outlast an ancestor's",
     "outages timed",
     "outages timed after a rollout",
+    "outages timed on a hanging host",
+    "outages timed through a restart",
+    "outages timed with a declining region",
     "outages timed with dependencies",
     "quarantines",
     "receivers that an ancestor does not cover",
@@ -77,6 +80,7 @@ const SITUATIONS: [&str; 24] = [
     "regional incidents",
     "repeated messages",
     "rollouts",
+    "short outages ignored",
     "unobserved ends",
     "widenings",
     "windows ended early",

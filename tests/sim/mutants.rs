@@ -37,6 +37,8 @@ pub(crate) enum Defect {
     WindowsNotStored,
     EarlyWindowEndIgnored,
     MaintenanceNotStored,
+    TenChecksPerHost,
+    RejectsIgnored,
 }
 
 use Defect::*;
@@ -49,7 +51,7 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a region that was never up confirms after a restart", Part(SummaryInventsAnUp), "Down votes", 13),
     ("a region that was never up confirms with a new agent", Part(NewAgentInventsAnUp), "Down votes", 150),
     ("a clock set forward ages votes", Part(MonotonicClockSteps), "failed for long", 246),
-    ("a clock set back keeps old votes", Part(MonotonicClockSteps), "an outage is told", 544),
+    ("a clock set back keeps old votes", Part(MonotonicClockSteps), "hanging host", 53),
     ("votes count ten minutes too long", Number(|it| it.window_slack = secs(610)), "votes", 36),
     ("a long re-check never fits its budget", Part(LongRechecksDropped), "monitor show", 11),
     ("a restart forgets which regions recovered", Part(RecoveryNotStored), "not waited for", 159),
@@ -67,8 +69,8 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("one failed check confirms itself", Number(|it| it.confirm_after = Duration::ZERO), "Down votes", 0),
     ("a global incident narrows at once", Number(|it| it.narrow_after = Duration::ZERO), "for a minute", 0),
     ("a silent region is given up early", Number(|it| it.silence_min = secs(60)), "given up", 201),
-    ("budgets never fill again", Number(|it| it.budget_per_host.per_second = 0.0), "monitor show", 3),
-    ("budgets have no bound", Number(|it| it.budget_per_host.burst = 1000.0), "budget", 1),
+    ("budgets never fill again", Number(|it| (it.budget_per_host.per_second, it.budget_per_monitor) = (0.0, 0)), "monitor show", 3),
+    ("budgets have no bound", Number(|it| it.budget_per_host.burst = 1000.0), "budget", 830),
     ("flapping takes four changes", Number(|it| it.flap_changes = 4), "waits for the hold", 0),
     ("flapping takes two changes", Number(|it| it.flap_changes = 2), "only flapping", 6),
     ("the hold is half as long", Number(|it| it.flap_hold /= 2), "waits for the hold", 0),
@@ -92,4 +94,7 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a restart forgets maintenance windows", Part(WindowsNotStored), "inside a maintenance window", 954),
     ("the outbox misses the early end of a window", Part(EarlyWindowEndIgnored), "outlasts its window", 968),
     ("a restart forgets past maintenance", Part(MaintenanceNotStored), "time in maintenance windows", 951),
+    ("a host gets only ten concurrent checks", Part(TenChecksPerHost), "hanging host", 830),
+    ("the budget does not grow with the monitors", Number(|it| it.budget_per_monitor = 0), "hanging host", 830),
+    ("a declining region counts toward the quorum", Part(RejectsIgnored), "monitor show", 790),
 ];

@@ -255,6 +255,9 @@ impl Session<'_> {
                 );
                 return None;
             }
+            Effect::Rejected(rejects) if !sim.has(Defect::RejectsIgnored) => {
+                engine.agent_said(self.id, None, Some(rejects))
+            }
             Effect::Rejected(_) | Effect::Gap(_) | Effect::Answer { .. } | Effect::ClockOff(_) => {}
         }
         Some(())

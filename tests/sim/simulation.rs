@@ -84,7 +84,7 @@ pub(crate) fn run(world: &World, mutant: Option<Mutant>, prints: bool) -> Report
             tokio::select! {
                 biased;
                 () = sim.violated.notified() => {}
-                () = async { trouble::run(&sim).await; healing::run(&sim).await } => {}
+                () = async { healing::run(&sim, &trouble::run(&sim).await).await } => {}
             }
             // It refers back to the simulation.
             sim.coordinator.lock().unwrap().take();

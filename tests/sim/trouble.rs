@@ -17,7 +17,8 @@ use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, secs};
 use crate::{agent, maintenance};
 
-pub(crate) async fn run(sim: &Arc<Sim>) {
+/// Returns the coordinator's stores.
+pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_coordinator::store::Stores {
     let world = &sim.world;
     let mut stores = configured_stores(world).await;
     let mut coordinator = Coordinator::start(sim, &stores).await;
@@ -52,6 +53,7 @@ pub(crate) async fn run(sim: &Arc<Sim>) {
     }
     sim.sleep_until(world.trouble).await;
     maintenance::remove_all(sim).await;
+    stores
 }
 
 pub(crate) fn operator() -> Actor {
@@ -61,7 +63,7 @@ pub(crate) fn operator() -> Actor {
 }
 
 /// What operators do. Their commands may be refused, or die with the coordinator: the oracles go by what was committed.
-async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
+pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
     sim.sleep_until(fault.at).await;
     let engine = || Some(sim.coordinator()?.engine.clone());
     match fault.kind {

@@ -76,6 +76,46 @@ impl World {
         seed % 1000 >= 900
     }
 
+    pub(crate) fn has_down_after(seed: u64) -> bool {
+        (740..790).contains(&(seed % 1000))
+    }
+
+    fn has_declines(seed: u64) -> bool {
+        (780..830).contains(&(seed % 1000))
+    }
+
+    /// Whether one host has so many monitors that dozens of its checks can hang concurrently.
+    pub(crate) fn is_crowded(seed: u64) -> bool {
+        (830..834).contains(&(seed % 1000))
+    }
+
+    /// The first region may not reach the first host.
+    pub(crate) fn declines(&self, region: usize, host: &str) -> bool {
+        Self::has_declines(self.seed) && region == 0 && host.starts_with("host0.")
+    }
+
+    /// Whether agents reject a denied target when it is assigned, like an IP address, instead of in each check.
+    pub(crate) fn rejects_assignments(&self) -> bool {
+        self.seed.is_multiple_of(2)
+    }
+
+    /// The monitor as its quorum applies: without a declining region that has a connected agent.
+    pub(crate) fn for_quorum(
+        &self,
+        spec: &MonitorSpec,
+        is_connected: impl Fn(usize) -> bool,
+    ) -> MonitorSpec {
+        let mut reduced = spec.clone();
+        reduced.regions.retain(|name| {
+            let region = self.region(name.as_str());
+            !(self.declines(region, spec.kind.host()) && is_connected(region))
+        });
+        match (1..=reduced.regions.len()).contains(&crate::oracle::required(&reduced)) {
+            true => reduced,
+            false => spec.clone(),
+        }
+    }
+
     /// Whether a dependency or a maintenance window can hold notifications.
     pub(crate) fn has_holds(&self) -> bool {
         Self::has_dependencies(self.seed) || Self::has_windows(self.seed)
@@ -87,6 +127,10 @@ impl World {
         let monitors = dice.pick(&[1, 1, 2, 2, 3, 4, 7, 10]);
         // Only among many are five less than 30 %. They are slow, so they are rare.
         let monitors = if seed % 50 == 49 { 20 } else { monitors };
+        let (regions, monitors) = match Self::is_crowded(seed) {
+            true => (0..1 + seed as usize % 2 * 2, 70),
+            false => (regions, monitors),
+        };
         let has_dependencies = Self::has_dependencies(seed);
         let monitors = monitors.max(if has_dependencies { 3 } else { 1 });
         let agents = regions
@@ -113,6 +157,9 @@ impl World {
             trouble: secs(dice.pick(&[420, 600, 900, 1800])),
             faults: Vec::new(),
         };
+        if Self::is_crowded(seed) {
+            (world.hosts, world.trouble) = (1, secs(420));
+        }
         // Monitors on the same host always fail together.
         if has_dependencies && dice.percent(80) {
             world.hosts = monitors;
@@ -137,7 +184,7 @@ impl World {
         if seed % 10 == 7 {
             faults::add_rollouts(&mut world, dice);
         }
-        if seed % 5 == 2 {
+        if seed % 5 == 2 && !Self::has_declines(seed) {
             let first = world.agents.len();
             for region in 0..world.regions.len() {
                 world.agents.extend([region; REPLACEMENTS_MAX]);
@@ -224,6 +271,7 @@ impl World {
             failures: Some(lasting.pick(&[1, 1, 1, 1, 1, 1, 2, 3, 12])),
             successes: Some(lasting.pick(&[1, 1, 1, 2, 3])),
             regional_after: Some(secs(dice.pick(&[0, 120, 300, 300]))),
+            down_after: Self::has_down_after(self.seed).then(|| secs(lasting.pick(&[3, 45, 200]))),
             ..MonitorDraft::default()
         }
     }
@@ -261,7 +309,7 @@ impl World {
 pub(crate) fn describe(spec: &MonitorSpec) -> String {
     let regions: Vec<&str> = spec.regions.iter().map(Region::as_str).collect();
     format!(
-        "{} {} every {:?}, timeout {:?}, {} of {}, failures {}, successes {}, regional after {}s",
+        "{} {} every {:?}, timeout {:?}, {} of {}, failures {}, successes {}, regional after {}s, down after {}s",
         spec.name,
         spec.kind.target(),
         spec.interval,
@@ -270,7 +318,8 @@ pub(crate) fn describe(spec: &MonitorSpec) -> String {
         regions.join(" "),
         spec.failures,
         spec.successes,
-        spec.regional_after.as_secs()
+        spec.regional_after.as_secs(),
+        spec.down_after.as_secs()
     )
 }
 

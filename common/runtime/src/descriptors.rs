@@ -3,6 +3,12 @@
 //! The soft limit that processes start with, commonly 1024, is for programs that still use
 //! `select`; ours may take what the hard limit allows.
 
+use std::io;
+use std::os::fd::AsRawFd;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// More than this many is never asked for.
@@ -10,6 +16,9 @@ const DESCRIPTORS_MAX: u64 = 65_536;
 
 /// Descriptors set aside before any listener gets a share.
 const RESERVED: u64 = 64;
+
+/// The share of the agents that run in the same process as a coordinator.
+static BUILT_IN_CHECKS: AtomicU64 = AtomicU64::new(0);
 
 /// The connection limit of each of the coordinator's listeners. Together they always leave
 /// descriptors for the stores and for outgoing notifications.
@@ -27,7 +36,8 @@ impl ConnectionBudget {
     /// Divides a process's file descriptor limit among the listeners.
     #[must_use]
     pub fn of(descriptors: u64) -> Self {
-        let shared = usize::try_from(descriptors.saturating_sub(RESERVED)).unwrap_or(usize::MAX);
+        let reserved = RESERVED + BUILT_IN_CHECKS.load(Ordering::Relaxed);
+        let shared = usize::try_from(descriptors.saturating_sub(reserved)).unwrap_or(usize::MAX);
         Self {
             http: (shared / 2).clamp(4, 4096),
             grpc: (shared / 4).clamp(4, 16_384),
@@ -55,6 +65,37 @@ pub fn raise() -> u64 {
     match setrlimit(Resource::Nofile, raised) {
         Ok(()) => wanted,
         Err(_) => now,
+    }
+}
+
+/// Checks use only the descriptors below this number. The rest remain for everything else.
+fn check_ceiling() -> u64 {
+    static LIMIT: LazyLock<u64> = LazyLock::new(raise);
+    *LIMIT - (*LIMIT / 4).min(4096)
+}
+
+/// The number of descriptors for the checks of a standalone agent.
+pub(crate) fn for_checks() -> u64 {
+    check_ceiling().saturating_sub(RESERVED / 2)
+}
+
+/// Takes half of the listeners' descriptors for the checks of built-in agents, and returns their number.
+pub(crate) fn set_aside_for_checks() -> u64 {
+    let share = raise().saturating_sub(RESERVED) / 2;
+    BUILT_IN_CHECKS.store(share, Ordering::Relaxed);
+    share
+}
+
+/// Closes a check's new socket if it uses a reserved descriptor. The kernel assigns the lowest free
+/// number, so this limits checks however many sockets each of them opens.
+///
+/// # Errors
+/// `EMFILE`, as if the process had reached its limit.
+#[doc(hidden)]
+pub fn admit_check_socket<S: AsRawFd>(socket: S) -> io::Result<S> {
+    match u64::try_from(socket.as_raw_fd()) {
+        Ok(number) if number < check_ceiling() => Ok(socket),
+        Ok(_) | Err(_) => Err(Errno::MFILE.into()),
     }
 }
 

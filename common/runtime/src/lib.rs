@@ -2,6 +2,8 @@
 //! settings, signals, tasks, logs, TLS files — in one small place each, so that tests can bring their own.
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+pub mod capacity;
 pub mod clock;
 pub mod descriptors;
 pub mod environment;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::{Status, View, rules};
 use crate::incident::Standing;
 use crate::monitor::MonitorSpec;
-use crate::quorum::{Policy, Quorum};
+use crate::plural::counted;
+use crate::quorum::{InvalidQuorum, Policy, Quorum};
 use crate::rdap;
 
 /// From a decision to its message.
@@ -14,18 +15,44 @@ const TELLING: Duration = Duration::from_secs(1);
 /// The warnings about a monitor's quorum and its check, in one line. Empty if there are none.
 #[must_use]
 pub fn all_advice(spec: &MonitorSpec) -> String {
-    let quorum = advice(spec).map(str::to_owned);
+    current_advice(spec, None)
+}
+
+/// Like [`all_advice`], for the regions that can currently check the monitor.
+#[must_use]
+pub fn current_advice(spec: &MonitorSpec, view: Option<&View>) -> String {
+    let quorum = quorum_advice(spec, view);
     let warnings: Vec<String> = quorum.into_iter().chain(spec.check_warnings()).collect();
     warnings.join("; also, ")
+}
+
+/// Like [`advice`], for the regions that can currently check the monitor.
+#[must_use]
+pub fn quorum_advice(spec: &MonitorSpec, view: Option<&View>) -> Option<String> {
+    let eligible = view.map_or(spec.regions.len(), View::eligible_regions);
+    match Quorum::new(spec.quorum, eligible) {
+        Err(InvalidQuorum::Unreachable { required, .. }) => Some(format!(
+            "the quorum of {required} cannot be reached, because only {} can check the monitor; \
+             lower the quorum or use `majority`",
+            counted(eligible, "region")
+        )),
+        Err(InvalidQuorum::NoRegions) => {
+            Some("no region can check the monitor, so it cannot alert".to_owned())
+        }
+        quorum => risk(spec, quorum.ok()?).map(str::to_owned),
+    }
 }
 
 /// What is risky about a monitor's quorum, and what to do about it.
 #[must_use]
 pub fn advice(spec: &MonitorSpec) -> Option<&'static str> {
-    let quorum = Quorum::new(spec.quorum, spec.regions.len()).ok()?;
+    risk(spec, Quorum::new(spec.quorum, spec.regions.len()).ok()?)
+}
+
+fn risk(spec: &MonitorSpec, quorum: Quorum) -> Option<&'static str> {
     let (required, assigned) = (quorum.required(), quorum.assigned());
     let is_any = spec.quorum == Policy::Any || (required == 1 && assigned > 1);
-    if is_any && spec.failures.get() == 1 {
+    if is_any && spec.failures.get() == 1 && spec.down_after.is_zero() {
         Some(
             "with quorum `any` and `failures 1`, two failed checks in one region trigger an \
              alert; set failures to 3",
@@ -51,7 +78,10 @@ pub fn detection_bound(spec: &MonitorSpec, watching: usize) -> Duration {
         .domain()
         .map_or(Duration::ZERO, |_| rdap::FRESH_FOR);
     let first_check = cached + spec.interval * gaps as u32 / assigned as u32 + spec.timeout;
-    let bound = first_check + rules::round(spec.timeout, spec.failures.get().into()) + TELLING;
+    let bound = first_check
+        + rules::round(spec.timeout, spec.failures.get().into())
+        + spec.down_after
+        + TELLING;
     Duration::from_secs(bound.as_secs() + u64::from(bound.subsec_nanos() > 0))
 }
 
@@ -62,7 +92,7 @@ pub fn detection_time(spec: &MonitorSpec, view: &View) -> Option<Duration> {
     let passing = regions.filter(|region| region.standing == Standing::Passing);
     let watching = match view.status {
         Status::Up | Status::Degraded => passing.count(),
-        Status::Down | Status::Unknown => spec.regions.len(),
+        Status::Down | Status::Unknown => view.eligible_regions(),
         Status::Paused => return None,
     };
     Some(detection_bound(spec, watching))

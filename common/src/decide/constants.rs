@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::fleet::budget::{PER_AGENT, PER_HOST, Rate};
+use crate::fleet::budget::{PER_AGENT, PER_HOST, PER_MONITOR, Rate};
 use crate::fleet::quarantine::Thresholds;
 
 /// See the module.
@@ -29,6 +29,9 @@ pub struct Constants {
     pub budget_per_agent: Rate,
     /// The same towards one host.
     pub budget_per_host: Rate,
+    /// The requests per monitor and agent that are granted before these budgets apply.
+    #[doc(hidden)]
+    pub budget_per_monitor: u32,
     /// How long a dependent may stay down after its ancestor has recovered, before it is notified.
     pub dependency_grace: Duration,
     /// The longest wait for the confirmation checks of ancestors, whatever their timeouts.
@@ -47,6 +50,7 @@ impl Default for Constants {
             quarantine: Thresholds::default(),
             budget_per_agent: PER_AGENT,
             budget_per_host: PER_HOST,
+            budget_per_monitor: PER_MONITOR,
             dependency_grace: Duration::from_secs(30),
             dependency_confirmation_max: Duration::from_mins(5),
         }

@@ -226,8 +226,12 @@ impl MonitorState {
             .iter()
             .filter(|region| region.confirmed)
             .count();
+        let lasting = match self.rules.down_after {
+            Duration::ZERO => String::new(),
+            after => format!(" for at least {}", crate::duration::format(after)),
+        };
         format!(
-            "{} voted down ({confirmed} confirmed); quorum is {} of {} ({})",
+            "{} voted down{lasting} ({confirmed} confirmed); quorum is {} of {} ({})",
             self.names(RegionState::is_down, ", "),
             quorum.required(),
             quorum.assigned(),

@@ -136,21 +136,26 @@ impl MonitorState {
         }
     }
 
-    /// One Down vote begins the hold anew; downtime goes on only with confirmed ones.
+    /// One Down vote that outlasts `down_after` restarts the hold. Downtime resumes only with confirmed votes.
     pub(super) fn note_down(&mut self, now: Time, effects: &mut Vec<Effect>) {
         if self.rules.quorum.is_met(self.count.deciding)
             && self.relapse_due_at().is_some_and(|at| at <= now)
         {
             self.tell_flapping("down again and staying down".to_owned(), now, effects);
         }
-        if self.count.down > 0 {
+        if self.rules.quorum.is_met(self.count.deciding)
+            || self.regions.iter().any(|it| self.has_lasting_failure(it))
+        {
             self.unsaved |= self.durable.flapping.held_since.take().is_some();
         }
         if !self.is_up_in_between() {
             return;
         }
         let since = if self.scope() == Some(Scope::Regional) {
-            let confirmed = self.regions.iter().filter(|region| region.confirmed);
+            let confirmed = self
+                .regions
+                .iter()
+                .filter(|it| it.confirmed && self.has_lasting_failure(it));
             confirmed.map(|region| region.run_started).min()
         } else if self.rules.quorum.is_met(self.count.deciding) {
             self.count_change(now);

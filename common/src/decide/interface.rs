@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::flapping::Flapping;
+use super::pending::PendingOutage;
 use super::view::Status;
 use crate::id::AgentId;
 use crate::incident::{ActionKind, Incident, IncidentLogOf};
@@ -126,6 +127,9 @@ pub struct DurableOf<I> {
     pub warned: Warned,
     /// How often it changed of late.
     pub flapping: Flapping,
+    /// The outage that waits for `down_after`.
+    #[doc(hidden)]
+    pub pending: Option<Box<PendingOutage>>,
 }
 
 impl Default for Durable {
@@ -138,6 +142,7 @@ impl Default for Durable {
             muted_regions: Vec::new(),
             warned: Warned::default(),
             flapping: Flapping::default(),
+            pending: None,
         }
     }
 }
@@ -156,6 +161,7 @@ impl<I> DurableOf<I> {
             muted_regions: self.muted_regions,
             warned: self.warned,
             flapping: self.flapping,
+            pending: self.pending,
         }
     }
 }

@@ -20,6 +20,7 @@ impl MonitorState {
             self.end_rounds(now);
             self.count_votes(now);
             self.remember(now);
+            self.update_pending(now);
             self.update_reason(now);
             self.note_down(now, effects);
             self.ask_what_is_due(now, effects);
@@ -28,6 +29,9 @@ impl MonitorState {
                     break;
                 }
             }
+            self.update_pending(now);
+            self.request_deadline_checks(now, effects);
+            self.request_missing_votes(now, effects);
             self.update_snapshot(now);
         }
         self.outvoted = self.find_outvoted();
@@ -41,9 +45,11 @@ impl MonitorState {
     }
 
     pub(super) fn count_votes(&mut self, now: Time) {
+        self.apply_declines();
         let first_failed_at = self.round.as_ref().map(|round| round.first_failed_at);
+        let decisive_from = first_failed_at.max(self.decisive_from(now));
         let (regions, voters) = (&mut self.regions, &self.voters);
-        self.count = tally(regions, voters, &self.rules, first_failed_at, now);
+        self.count = tally(regions, voters, &self.rules, decisive_from, now);
     }
 
     /// What outlives the votes themselves.
@@ -61,7 +67,7 @@ impl MonitorState {
         let earliest = down.map(|region| region.down_since).min();
         self.failing_since = earliest.map(|at| self.failing_since.unwrap_or(at));
         self.remember_recovered();
-        self.unmute();
+        self.unmute(now);
     }
 
     /// Which named regions have voted Up since their last Down is known after a start too.
@@ -92,8 +98,9 @@ impl MonitorState {
     }
 
     /// What was closed by hand may open again once it was not Down.
-    fn unmute(&mut self) {
-        if self.durable.muted_until_not_down && self.is_not_down() {
+    fn unmute(&mut self, now: Time) {
+        let is_certain = !self.awaits_agents(now) || self.rules.quorum.is_refuted(self.count.up);
+        if self.durable.muted_until_not_down && self.is_not_down() && is_certain {
             self.durable.muted_until_not_down = false;
             self.unsaved = true;
         }
@@ -116,6 +123,7 @@ impl MonitorState {
             Activity::Paused | Activity::Removed => Status::Paused,
             Activity::Active if !quorum.is_heard(self.count.heard()) => Status::Unknown,
             Activity::Active if self.scope() == Some(Scope::Global) => Status::Down,
+            Activity::Active if self.durable.muted_until_not_down => Status::Down,
             Activity::Active if self.count.degraded >= quorum.required() => Status::Degraded,
             Activity::Active => Status::Up,
         };
@@ -156,6 +164,11 @@ impl MonitorState {
         now < self.born + WARM_UP
     }
 
+    /// Whether votes may be missing only because agents have not reconnected since a restart.
+    pub(super) fn awaits_agents(&self, now: Time) -> bool {
+        self.was_stored && self.is_starting(now)
+    }
+
     fn is_steady(&self) -> bool {
         // An Up result may be what outvotes one of them.
         let failing = self
@@ -165,6 +178,7 @@ impl MonitorState {
         self.activity == Activity::Active
             && self.durable.incidents.open.is_none()
             && self.round.is_none()
+            && self.durable.pending.is_none()
             && self.outvoted.len() == failing.count()
             && !self.durable.muted_until_not_down
             && self.durable.muted_regions.is_empty()
@@ -204,6 +218,8 @@ impl MonitorState {
             .chain(self.relapse_due_at())
             .chain(self.next_periodic_ask())
             .chain(self.degraded_clears_at())
+            .chain(self.next_deadline_checks())
+            .chain(self.missing_votes_due_at())
             .chain(unsaid)
             .filter(|&at| at > now)
             .min()

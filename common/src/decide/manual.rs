@@ -1,4 +1,4 @@
-//! By hand: acknowledging, commenting and closing an open incident.
+//! Manual actions: checks, and acknowledging, commenting on and resolving an open incident.
 //!
 //! Closing is refused while any region votes Down, since the incident would come back at once, or
 //! worse, would not. Forced, it closes and stays closed, also while nobody is heard: no incident
@@ -6,11 +6,44 @@
 //! those regions from opening another one, each until it voted Up: that one region fails is known,
 //! that the quorum fails would be news.
 
+use std::time::Duration;
+
+use super::rounds::check_now;
 use super::{Effect, MonitorState};
 use crate::incident::{ActionKind, Author, Refusal, Resolution, Scope};
+use crate::name::Region;
+use crate::outcome::OutcomeKind;
 use crate::time::Time;
 
 impl MonitorState {
+    /// Requests checks that count as votes, from a region's agents that disagree with a manual check.
+    #[doc(hidden)]
+    pub fn reconcile(&mut self, region: &Region, seen: OutcomeKind, now: Time) -> Vec<Effect> {
+        let nonce = self.next_nonce(now);
+        let voters = self
+            .voters
+            .iter()
+            .filter(|it| it.region == *region && it.can_be_asked());
+        let requests = voters.filter_map(|voter| {
+            let latest = voter
+                .streak
+                .as_ref()
+                .filter(|_| voter.counts(now, self.rules.window()));
+            let count = match (latest.map(|streak| streak.kind), seen) {
+                (_, OutcomeKind::Inconclusive) => return None,
+                (Some(kind), _) if kind == seen => return None,
+                // The result starts a round, which requests any further checks.
+                (_, OutcomeKind::Down) => 1,
+                (Some(OutcomeKind::Down), _) => self.rules.successes,
+                (None, OutcomeKind::Up) => 1,
+                // It takes two results to become degraded, or to stop being so.
+                _ => 2,
+            };
+            Some(check_now(voter.agent, nonce, count, Duration::ZERO))
+        });
+        requests.collect()
+    }
+
     pub(super) fn act(
         &mut self,
         by: String,

@@ -32,6 +32,7 @@ use crate::time::Time;
 mod advice;
 mod constants;
 mod current;
+mod declined;
 mod evidence;
 mod facts;
 mod flapping;
@@ -40,6 +41,7 @@ mod interface;
 mod judge;
 mod manual;
 mod outvoted;
+mod pending;
 mod readings;
 mod region;
 mod replay;
@@ -59,10 +61,14 @@ mod warnings;
 mod tests;
 
 pub use advice::{advice, all_advice, detection_bound, detection_time};
+#[doc(hidden)]
+pub use advice::{current_advice, quorum_advice};
 pub use constants::Constants;
 pub use flapping::Flapping;
 pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, Said};
 pub use outvoted::Outvoted;
+#[doc(hidden)]
+pub use pending::PendingOutage;
 pub use readings::Readings;
 pub use view::{RegionView, Status, StatusSummary, View};
 
@@ -85,6 +91,8 @@ pub struct MonitorState {
     regions: Vec<RegionState>,
     voters: Vec<Voter>,
     quarantined: Box<[Region]>,
+    /// The connected agents that reject the monitor or cannot be assigned to it.
+    declining: Box<[(AgentId, Region)]>,
     outvoted: Vec<Outvoted>,
     count: Count,
     /// Most monitors have no open incident, so it is boxed.
@@ -115,6 +123,8 @@ pub struct MonitorState {
     born: Time,
     /// Whether it existed before the start, in which case its agents have yet to reconnect.
     was_stored: bool,
+    /// Whether the votes that were missing after the start have been requested.
+    has_requested_votes: bool,
     wake: Time,
     /// Whether an Up result of a region that votes Up changes nothing.
     steady: bool,
@@ -172,6 +182,7 @@ impl MonitorState {
             regions: Vec::new(),
             voters: Vec::with_capacity(monitor.spec.regions.len()),
             quarantined: Box::default(),
+            declining: Box::default(),
             outvoted: Vec::new(),
             count: Count::default(),
             // A clock that was set back since cannot make it later than now.
@@ -182,6 +193,7 @@ impl MonitorState {
             unsaved: monitor.paused && durable.said.is_none(),
             durable: durable.map_incident(Box::new),
             is_replaying: false,
+            has_requested_votes: false,
             reason_changes: current::ReasonChanges::NONE,
             pending_change: None,
             round: None,
@@ -208,9 +220,15 @@ impl MonitorState {
         let DurableOf {
             flapping,
             incidents,
+            pending,
             ..
         } = &mut state.durable;
-        for at in flapping.times().chain(&mut incidents.last_ended_at) {
+        let pending = pending.iter_mut().flat_map(|it| it.times());
+        for at in flapping
+            .times()
+            .chain(pending)
+            .chain(&mut incidents.last_ended_at)
+        {
             *at = now.min(*at);
         }
         state.assign(&monitor.spec.regions, now);
@@ -253,7 +271,6 @@ impl MonitorState {
             Input::Replayed => self.replayed(now, effects),
             Input::Quarantined(regions) => {
                 self.quarantined = regions.into();
-                self.apply_quarantine();
                 self.judge(now, effects);
             }
             Input::Saved(monitor) => self.saved(monitor, now, effects),
@@ -328,7 +345,8 @@ impl MonitorState {
         ] {
             *at = at.map(|at| at.moved(by_millis));
         }
-        for at in self.durable.flapping.times() {
+        let pending = self.durable.pending.iter_mut().flat_map(|it| it.times());
+        for at in self.durable.flapping.times().chain(pending) {
             *at = at.moved(by_millis);
             self.unsaved = true;
         }
@@ -397,8 +415,9 @@ impl MonitorState {
         if let Outcome::Inconclusive(reason) = &result.outcome {
             // That an agent is overloaded does not say that it sees again.
             if !voter.is_blind() {
+                let declined = voter.declines();
                 voter.inconclusive = Some(Box::new(reason.clone()));
-                if voter.is_blind() {
+                if voter.is_blind() || voter.declines() != declined {
                     self.judge(now, effects);
                 }
             }
@@ -417,7 +436,7 @@ impl MonitorState {
         if result.outcome.is_down() && !was_down && !self.is_known_down() {
             self.suspect(at, started, Some(result.run), now, effects);
         }
-        if turns_up && self.durable.incidents.open.is_some() {
+        if turns_up && self.awaits_recovery() {
             self.recover(at, Some(result.run), now, effects);
         }
         self.judge(now, effects);
@@ -470,6 +489,9 @@ impl MonitorState {
                 voter.renewed &= status != AgentStatus::Connected;
                 voter.superseded &= status != AgentStatus::Connected;
                 self.ask_newcomer(at, now, effects);
+                if let Some(pending) = &mut self.durable.pending {
+                    pending.retry_at = Time::EPOCH;
+                }
             }
             (AgentStatus::Unassigned, Some(at)) => self.voters[at].assigned = false,
             (AgentStatus::Unassigned, None) => {}

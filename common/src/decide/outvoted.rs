@@ -62,7 +62,7 @@ impl MonitorState {
         let trusted = self
             .regions
             .iter()
-            .filter(|region| !self.quarantined.contains(&region.name));
+            .filter(|region| !region.declines && !self.quarantined.contains(&region.name));
         let is_spare = trusted.count() >= usize::from(self.rules.quorum.required());
         for region in &mut self.regions {
             region.abstains = is_spare && self.quarantined.contains(&region.name);

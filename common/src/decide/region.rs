@@ -8,7 +8,7 @@
 //! | property    | of a Down vote: so many of its agents …                               |
 //! |-------------|------------------------------------------------------------------------|
 //! | `live`      | have a Down result as their newest, and not from a summary alone      |
-//! | `in_window` | … that started no earlier than the first failing agent's, while a round runs      |
+//! | `in_window` | … that started after the round began, and after `down_after` elapsed  |
 //! | `repeated`  | … and that started 1 s or more after the first of its run             |
 //! | `confirmed` | it is live, and repeated or another live region turned Down with it;  |
 //! |             | only a region that was known to be up has turned                      |
@@ -28,6 +28,8 @@ pub(super) struct RegionState {
     pub(super) sees: Option<Vote>,
     /// It is quarantined, and the other regions can make the quorum.
     pub(super) abstains: bool,
+    /// All of its agents decline the monitor.
+    pub(super) declines: bool,
     pub(super) vote: Option<Vote>,
     pub(super) live: bool,
     pub(super) in_window: bool,
@@ -85,6 +87,7 @@ impl RegionState {
             name,
             sees: None,
             abstains: false,
+            declines: false,
             vote: None,
             live: false,
             in_window: false,
@@ -136,12 +139,12 @@ impl RegionState {
     }
 }
 
-/// Counts all regions anew. `first_failed_at` is the start of the first failing agent's result while a round runs.
+/// Counts all regions. Only checks that started at `decisive_from` or later can open an incident.
 pub(super) fn tally(
     regions: &mut [RegionState],
     voters: &[Voter],
     rules: &Rules,
-    first_failed_at: Option<Time>,
+    decisive_from: Option<Time>,
     now: Time,
 ) -> Count {
     let scratch = &mut Scratch::default();
@@ -149,7 +152,7 @@ pub(super) fn tally(
         let here = voters
             .iter()
             .filter(|voter| voter.region_index() == Some(place));
-        tally_one(region, here, rules, first_failed_at, now, scratch);
+        tally_one(region, here, rules, decisive_from, now, scratch);
     }
     confirm(regions, rules);
     let mut count = Count::default();
@@ -168,7 +171,7 @@ fn tally_one<'a>(
     region: &mut RegionState,
     voters: impl Iterator<Item = &'a Voter>,
     rules: &Rules,
-    first_failed_at: Option<Time>,
+    decisive_from: Option<Time>,
     now: Time,
     scratch: &mut Scratch,
 ) {
@@ -195,7 +198,7 @@ fn tally_one<'a>(
         if streak.is_down() && voter.renewed {
             scratch.runs.push(streak.run_started);
             newest = newest.max(streak.started);
-            in_window += usize::from(first_failed_at.is_none_or(|at| streak.started >= at));
+            in_window += usize::from(decisive_from.is_none_or(|at| streak.started >= at));
             repeated +=
                 usize::from(streak.started >= streak.run_started + rules.constants.confirm_after);
         }

@@ -158,6 +158,13 @@ impl MonitorState {
         }
     }
 
+    /// Whether a passed check in a failing region starts a round of recovery.
+    pub(super) fn awaits_recovery(&self) -> bool {
+        self.incident().is_some()
+            || self.durable.pending.is_some()
+            || self.durable.muted_until_not_down
+    }
+
     /// Ends rounds whose time is over, or whose question an incident has answered.
     pub(super) fn end_rounds(&mut self, now: Time) {
         let global = self.is_known_down();
@@ -168,7 +175,7 @@ impl MonitorState {
         {
             self.round = None;
         }
-        let open = self.durable.incidents.open.is_some();
+        let open = self.awaits_recovery();
         if self
             .recovery
             .as_ref()
@@ -203,6 +210,7 @@ impl MonitorState {
     pub(super) fn lasts_from(&self, place: usize) -> Option<Time> {
         let region = &self.regions[place];
         let free = self.durable.incidents.open.is_none()
+            && self.durable.pending.is_none()
             && !self.durable.muted_until_not_down
             && !self.quarantined.contains(&region.name)
             && self
@@ -216,8 +224,9 @@ impl MonitorState {
 
     /// When the regions that vote Down are asked next.
     pub(super) fn next_periodic_ask(&self) -> Option<Time> {
-        let incident = self.durable.incidents.open.as_ref()?;
-        let age = self.asked_down.since(incident.started_at);
+        let muted_since = self.durable.muted_until_not_down.then_some(self.since);
+        let down_since = self.incident().map(|it| it.started_at).or(muted_since)?;
+        let age = self.asked_down.since(down_since);
         let every = (age / ASK_AGE_PART).max(ASK_EVERY_MIN);
         (self.rules.interval > ASK_ABOVE).then(|| self.asked_down + every)
     }

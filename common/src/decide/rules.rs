@@ -29,6 +29,7 @@ pub(super) struct Rules {
     pub(super) successes: u32,
     /// `None` where regional incidents are off, and where one region is a quorum by itself.
     pub(super) regional_after: Option<Duration>,
+    pub(super) down_after: Duration,
     pub(super) severity: Severity,
     pub(super) degraded_latency: Option<Box<DegradedLatency>>,
     /// `None` if the check has neither a certificate nor a domain to warn about.
@@ -50,7 +51,10 @@ impl Rules {
             timeout: spec.timeout,
             failures: spec.failures.get().into(),
             successes: spec.successes.get().into(),
-            regional_after: spec.has_regional_incidents().then_some(spec.regional_after),
+            regional_after: spec
+                .has_regional_incidents()
+                .then_some(spec.regional_after.max(spec.down_after)),
+            down_after: spec.down_after,
             severity: spec.severity,
             degraded_latency: spec.degraded_latency().map(Box::new),
             expiry_warnings: spec.expiry_warnings().cloned(),

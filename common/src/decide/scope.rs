@@ -11,7 +11,7 @@
 //!
 //! Below the floor nothing opens and nothing closes. Votes from summaries alone never open and
 //! never close. A region joins those named when its Down vote is confirmed. [`super::flapping`] makes
-//! the last three rows wait.
+//! the last three rows wait, and [`super::pending`] the first three.
 //!
 //! # What this module does not do
 //! Operator actions, pauses and edits end incidents in [`super::manual`] and [`super::saved`].
@@ -99,7 +99,11 @@ impl MonitorState {
             return false;
         };
         let not_before = self.durable.incidents.last_ended_at.unwrap_or(Time::EPOCH);
-        let started_at = first.run_started.max(not_before).min(now);
+        let pending = self.durable.pending.as_ref();
+        let started_at = pending
+            .map_or(first.run_started, |it| it.started_at)
+            .max(not_before)
+            .min(now);
         let decided = match scope {
             Scope::Global => Decided::OpenedGlobal,
             Scope::Regional | Scope::System => Decided::OpenedRegional(deciding),
@@ -155,12 +159,20 @@ impl MonitorState {
     /// When so many regions were down that the open incident widens: the last of them made it so,
     /// since one alone may have failed for days.
     pub(super) fn quorum_down_since(&self, now: Time) -> Time {
+        if let Some(pending) = &self.durable.pending {
+            return pending.since;
+        }
         let confirmed = self.places(|region| region.confirmed).into_iter();
         let began = confirmed.filter_map(|place| dating(self.down_streaks(&[place], now)));
         let mut began: Vec<Time> = began.map(|streak| streak.run_started).collect();
         began.sort_unstable();
         let last = usize::from(self.rules.quorum.required()).saturating_sub(1);
         began.get(last).copied().unwrap_or(now).min(now)
+    }
+
+    pub(super) fn first_confirmed_failure(&self, now: Time) -> Option<Time> {
+        let confirmed = self.places(|region| region.confirmed);
+        dating(self.down_streaks(&confirmed, now)).map(|streak| streak.run_started)
     }
 
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {

@@ -151,7 +151,8 @@ impl MonitorState {
             allowed += rules::round(self.rules.timeout, self.rules.failures);
         }
         checks.deadline = checks.deadline.max(started + allowed);
-        if now >= checks.deadline || self.is_settled_by(&progress) {
+        let cannot_open = self.incident().is_none() && self.down_at() >= Some(checks.deadline);
+        if now >= checks.deadline || cannot_open || self.is_settled_by(&progress) {
             verification.verified_at = started;
             verification.running = None;
             return;
@@ -187,13 +188,16 @@ impl MonitorState {
 
     fn progress(&self, checks: &Checks, started: Time, now: Time) -> Progress {
         // After a start, the agents are unknown at first, and then lost until they reconnect.
-        let is_starting = self.was_stored && self.is_starting(now);
+        let is_starting = self.awaits_agents(now);
         let is_expected = |voter: &Voter| {
-            voter.assigned && !voter.is_blind() && (voter.lost.is_none() || is_starting)
+            voter.assigned
+                && !voter.is_blind()
+                && !voter.declines()
+                && (voter.lost.is_none() || is_starting)
         };
         let mut progress = Progress::default();
         for (place, region) in self.regions.iter().enumerate() {
-            if region.abstains {
+            if region.abstains || region.declines {
                 continue;
             }
             let (mut total, mut suspect, mut failing) = (0_usize, 0, 0);

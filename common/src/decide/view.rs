@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::region::RegionState;
 use super::{Activity, MonitorState};
+use crate::duration;
 use crate::id::IncidentId;
 use crate::incident::Standing;
 use crate::name::Region;
@@ -18,7 +19,7 @@ pub enum Status {
     Up,
     /// Up, but slower or closer to expiry than it should be.
     Degraded,
-    /// A global incident is open.
+    /// A global incident is open, or was resolved manually before the target recovered.
     Down,
     /// Too few votes to say.
     Unknown,
@@ -94,6 +95,9 @@ pub struct View {
     pub domain_expires_at: Option<Time>,
     /// While the monitor is flapping, how long it must stay up before an incident is resolved.
     pub flap_hold: Option<Duration>,
+    /// While an outage waits for `down_after`, the time of the checks that decide it.
+    #[doc(hidden)]
+    pub down_at: Option<Time>,
 }
 
 /// How a region stands on a monitor.
@@ -113,6 +117,21 @@ pub struct RegionView {
     pub reason: Option<Reason>,
     /// Why it has no vote; empty for a vote.
     pub because: String,
+    /// Whether its agents decline the monitor, so that it does not count toward the quorum.
+    #[doc(hidden)]
+    pub declines: bool,
+}
+
+impl View {
+    /// The number of regions that count toward the quorum.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn eligible_regions(&self) -> usize {
+        self.regions
+            .iter()
+            .filter(|region| !region.declines)
+            .count()
+    }
 }
 
 impl MonitorState {
@@ -132,7 +151,8 @@ impl MonitorState {
         View {
             status: self.status,
             since: self.since,
-            reason: self.reason(),
+            reason: self.reason(now),
+            down_at: self.awaited_deadline(),
             required: self.rules.quorum.required(),
             incident: self
                 .durable
@@ -187,15 +207,25 @@ impl MonitorState {
             outcome: newest.map(|(_, streak)| streak.kind),
             reason,
             because,
+            declines: region.declines,
         }
     }
 
-    fn reason(&self) -> String {
+    fn reason(&self, now: Time) -> String {
         let quorum = self.rules.quorum;
         let (required, assigned) = (quorum.required(), quorum.assigned());
         let heard = self.count.heard();
         if self.activity != Activity::Active {
             return String::new();
+        }
+        if let Some(deadline) = self.awaited_deadline().filter(|_| self.count.down > 0) {
+            return match deadline.since(now).as_secs() {
+                0 => "alerting if the next checks fail".to_owned(),
+                left => format!(
+                    "alerting in {} if it keeps failing",
+                    duration::format(Duration::from_secs(left))
+                ),
+            };
         }
         if self.status == Status::Unknown {
             let ever = self.voters.iter().any(|voter| voter.vote.is_some());
@@ -208,6 +238,9 @@ impl MonitorState {
                     counted(assigned, "region")
                 ),
             };
+        }
+        if self.durable.muted_until_not_down {
+            return "resolved manually, and cannot alert until it has recovered".to_owned();
         }
         if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {
             let (since, until) = (clock(since), clock(until));

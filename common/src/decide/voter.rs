@@ -86,6 +86,8 @@ pub(super) struct Voter {
     pub(super) replaces: Option<AgentId>,
     /// Whether another agent has taken over its vote. Cleared when it reconnects.
     pub(super) superseded: bool,
+    /// Whether it has rejected the assignment.
+    pub(super) rejects: bool,
 }
 
 impl Voter {
@@ -110,6 +112,7 @@ impl Voter {
             inconclusive: None,
             replaces: None,
             superseded: false,
+            rejects: false,
         }
     }
 
@@ -142,7 +145,7 @@ impl Voter {
 
     /// Whether it can be asked for checks.
     pub(super) fn can_be_asked(&self) -> bool {
-        self.assigned && self.lost.is_none() && self.region_index.is_some()
+        self.assigned && self.lost.is_none() && self.region_index.is_some() && !self.rejects
     }
 
     /// Whether it votes Down and its newest result says so too: one more failure is no news.
@@ -158,6 +161,16 @@ impl Voter {
             .is_some_and(|reason| reason.code == ReasonCode::AgentBlind)
     }
 
+    /// See [`super::declined`].
+    pub(super) fn declines(&self) -> bool {
+        let code = self.inconclusive.as_ref().map(|reason| reason.code);
+        self.rejects
+            || matches!(
+                code,
+                Some(ReasonCode::AddressDenied | ReasonCode::AgentCapability)
+            )
+    }
+
     /// Whether its vote counts.
     pub(super) fn counts(&self, now: Time, window: Duration) -> bool {
         self.counts_until(window).is_some_and(|until| now < until)
@@ -165,7 +178,8 @@ impl Voter {
 
     /// Until when its vote counts, if nothing renews it.
     pub(super) fn counts_until(&self, window: Duration) -> Option<Time> {
-        self.vote.filter(|_| !self.is_blind() && !self.superseded)?;
+        self.vote
+            .filter(|_| !self.is_blind() && !self.superseded && !self.declines())?;
         let stale = self.streak.as_ref()?.started + window;
         Some(self.lost.map_or(stale, |at| stale.min(at + LOST_COUNTS)))
     }

@@ -1,7 +1,8 @@
-//! Budgets of checks outside the slots: token buckets per agent and per agent and target host.
+//! Rate limits on confirmation checks, which protect the targets.
 //!
-//! They bound what suspicion may cost the targets. Beyond them the slots decide: a refused
-//! `CheckNow` is counted, not queued.
+//! Each monitor has a small allowance on each agent, so that the limit grows with the number of
+//! monitors on a host. Further requests share token buckets per agent, and per agent and host. A
+//! refused request is counted, not queued, and the scheduled checks decide instead.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -27,6 +28,10 @@ pub const PER_HOST: Rate = Rate {
     burst: 10.0,
     per_second: 2.0,
 };
+/// A monitor's allowance of requests: two to confirm an outage, one for `down_after`, and one for the
+/// recovery. It regains one per interval, and at least one per [`REGAIN_WITHIN`].
+pub(crate) const PER_MONITOR: u32 = 4;
+const REGAIN_WITHIN: Duration = Duration::from_secs(60);
 /// Most hosts remembered; when more are asked the full buckets are forgotten first.
 pub const HOSTS_MAX: usize = 100_000;
 
@@ -130,12 +135,52 @@ impl Budgets {
     }
 }
 
+/// What the agents of one monitor have used of their allowance: when each is complete again.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Allowance(Vec<(AgentId, Duration)>);
+
+impl Allowance {
+    /// Takes one of an agent's `requests`, if any is left. `now` is monotonic.
+    pub fn take(
+        &mut self,
+        agent: AgentId,
+        requests: u32,
+        interval: Duration,
+        now: Duration,
+    ) -> bool {
+        let used = self.0.iter().find(|(other, _)| *other == agent);
+        let full_at = used.map_or(now, |&(_, at)| at.max(now)) + interval.min(REGAIN_WITHIN);
+        let is_granted = full_at <= now + interval.min(REGAIN_WITHIN) * requests;
+        if is_granted {
+            self.0.retain(|&(other, at)| other != agent && at > now);
+            self.0.push((agent, full_at));
+        }
+        is_granted
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn agent(n: u8) -> AgentId {
         AgentId::from_bytes([n; 16])
+    }
+
+    #[test]
+    fn a_monitor_regains_one_request_per_interval_on_each_agent() {
+        let (mut allowance, interval) = (Allowance::default(), Duration::from_secs(30));
+        let mut granted = |n, now| {
+            (0..9)
+                .filter(|_| allowance.take(agent(n), 4, interval, now))
+                .count()
+        };
+        assert_eq!([granted(1, interval), granted(2, interval)], [4, 4]);
+        assert_eq!(
+            [granted(1, interval * 2), granted(1, interval * 20)],
+            [1, 4]
+        );
     }
 
     #[test]

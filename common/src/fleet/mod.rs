@@ -6,6 +6,8 @@ pub mod budget;
 pub mod capacity;
 pub mod coverage;
 pub mod outdated;
+#[doc(hidden)]
+pub mod overload;
 pub mod pool;
 pub mod presence;
 pub mod quarantine;

@@ -276,6 +276,7 @@ mod tests {
             standing,
             age: None,
             took: None,
+            declines: false,
             outcome: None,
             reason,
             because: "no vote yet".to_owned(),
@@ -296,6 +297,7 @@ mod tests {
             certificate_name: String::new(),
             domain_expires_at: None,
             flap_hold: None,
+            down_at: None,
         }
     }
 

@@ -40,6 +40,9 @@ pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 pub const TIMEOUT_MIN: Duration = Duration::from_millis(100);
 /// How long a region fails alone before that is an incident, where the user says nothing.
 pub const REGIONAL_AFTER_DEFAULT: Duration = Duration::from_secs(300);
+/// The longest `down_after`.
+#[doc(hidden)]
+pub const DOWN_AFTER_MAX: Duration = Duration::from_hours(24);
 /// Most regions of one monitor.
 pub const REGIONS_MAX: usize = 100;
 /// Most labels of one monitor.
@@ -70,6 +73,9 @@ pub struct MonitorDraft {
     pub successes: Option<u32>,
     /// How long a region fails alone before that is an incident; zero: never.
     pub regional_after: Option<Duration>,
+    /// How long an outage must last before an incident opens.
+    #[doc(hidden)]
+    pub down_after: Option<Duration>,
     /// `critical`, `warning` or `info`.
     pub severity: Option<String>,
     /// The labels.
@@ -125,6 +131,11 @@ impl MonitorDraft {
         let regional_after = self
             .regional_after
             .map_or(REGIONAL_AFTER_DEFAULT, whole_millis);
+        let down_after = self.down_after.map_or(Duration::ZERO, whole_millis);
+        if down_after > DOWN_AFTER_MAX {
+            let message = format!("{} is too long", crate::duration::format(down_after));
+            problems.add("down_after", message, "use 0s to 24h");
+        }
         let (Some(name), Some(kind)) = (name, kind) else {
             return Err(problems);
         };
@@ -139,6 +150,7 @@ impl MonitorDraft {
             failures,
             successes,
             regional_after,
+            down_after,
             severity,
             labels,
             notify,

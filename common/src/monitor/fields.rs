@@ -22,6 +22,7 @@ pub fn fields(spec: &MonitorSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<
         Field::new("failures", spec.failures.to_string()),
         Field::new("successes", spec.successes.to_string()),
         Field::new("regional_after", duration::format(spec.regional_after)),
+        Field::new("down_after", duration::format(spec.down_after)),
         Field::new("severity", spec.severity.to_string()),
         labels_field(&spec.labels),
         notify_field(&spec.notify, channel),

@@ -58,6 +58,9 @@ pub struct MonitorSpec {
     pub successes: NonZeroU8,
     /// How long a region fails alone before that is an incident of its own; zero: never.
     pub regional_after: Duration,
+    /// How long an outage must last before an incident opens.
+    #[doc(hidden)]
+    pub down_after: Duration,
     /// How bad it is when it is down.
     pub severity: Severity,
     /// The user's labels.

@@ -260,11 +260,10 @@ pub(super) fn reminds_after(
     let leads_there = |route: &&Route| {
         route.to.contains(&channel) || route.then.iter().any(|step| step.to.contains(&channel))
     };
-    let soonest = taking(case, routing)
+    taking(case, routing)
         .filter(leads_there)
         .filter_map(|route| route.remind)
-        .min();
-    soonest.filter(|_| matches!(case.about, About::Monitor { .. }))
+        .min()
 }
 
 /// Every channel that hears of a case at once, with who picks it; a channel comes as often as it

@@ -108,7 +108,7 @@ impl Message {
             },
             _ => of_test(body.timestamp, zone),
         };
-        if body.event == super::reminders::EVENT
+        if super::reminders::is_reminder(&body.event)
             && let Some(incident) = &data.incident
             && let Some((word, what)) = message.title.split_once(": ")
         {

@@ -19,6 +19,8 @@ pub mod explain;
 pub mod marker;
 pub mod matching;
 pub mod message;
+#[doc(hidden)]
+pub mod outage_escalation;
 pub mod plan;
 pub mod reminders;
 pub mod reroute;

@@ -2,13 +2,14 @@
 //!
 //! One reminder of an incident waits for each channel; when it is sent, the next one is made. Each waits
 //! twice as long as the one before, a day at most. A change of scope begins them anew. Fallbacks get no
-//! copies, and system incidents have no reminders.
+//! copies, and the only system incidents with reminders are outages without a quorum.
 
 use std::time::Duration;
 
+use crate::fleet::unjudged::outages;
 use crate::id::ChannelId;
 use crate::identity::notification_key;
-use crate::incident::{Incident, IncidentStatus};
+use crate::incident::{Incident, IncidentStatus, Subject};
 use crate::notify::body::Body;
 use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{Case, reminds_after, silenced};
@@ -23,6 +24,21 @@ pub const EVENT: &str = "incident.reminder";
 /// The longest time between two.
 pub const APART_MAX: Duration = Duration::from_hours(24);
 
+/// The event type for a system incident, whose body has no monitor.
+const SYSTEM_EVENT: &str = "system.reminder";
+
+pub(super) fn is_reminder(event: &str) -> bool {
+    matches!(event, EVENT | SYSTEM_EVENT)
+}
+
+/// The event type of an incident's reminders, if it can have any.
+fn event(incident: &Incident) -> Option<&'static str> {
+    match incident.subject {
+        Subject::Monitor(_) => Some(EVENT),
+        Subject::System(_) => outages::monitors_of(incident).map(|_| SYSTEM_EVENT),
+    }
+}
+
 /// The nth reminder of a channel that was told just now, if a route wants any.
 pub(super) fn plan(
     n: u32,
@@ -32,6 +48,7 @@ pub(super) fn plan(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Option<Row> {
+    let event = event(incident)?;
     let first = reminds_after(&Case::of(incident), channel, routing)?;
     let (subject, seq) = (
         RowSubject::Incident(incident.id),
@@ -43,7 +60,7 @@ pub(super) fn plan(
     let key = notification_key(routing.epoch, &subject, seq, channel, purpose, serial);
     (incident.status == IncidentStatus::Open).then(|| Row {
         purpose,
-        event: EVENT.to_owned(),
+        event: event.to_owned(),
         next_at: now
             + first
                 .saturating_mul(2_u32.saturating_pow(n - 1))
@@ -65,7 +82,7 @@ pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) 
         .last_scoped()
         .is_some_and(|last| last.seq == row.seq);
     let Some(body) =
-        Body::as_it_stands(EVENT, incident, &routing.public_url, now).filter(|_| is_same)
+        Body::as_it_stands(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
     else {
         return withdraw(
             row,

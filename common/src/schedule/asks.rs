@@ -1,14 +1,14 @@
-//! Asks: runs outside the slots that a `CheckNow` wants, one after the other.
+//! On-demand checks that a `CheckNow` requests.
 //!
-//! The runs of one ask never overlap each other: each starts when its spacing has passed and the
-//! one before has ended, as the coordinator's deadline for a round assumes.
+//! The checks of one request never overlap. Each starts when its spacing has passed and the previous
+//! one has ended, as the coordinator's deadline for a round assumes.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::assigned::destination;
 use super::assignment::CheckSpec;
-use super::concurrency::Destination;
+use super::concurrency::{Class, Permit};
 use super::exchange::{Ask, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
 use super::scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};
 use super::timers::Ref;
@@ -27,12 +27,12 @@ pub(super) struct AskState {
     /// It is due and waits.
     waiting: bool,
     pub(super) stamp: u32,
-    destination: Destination,
 }
 
 /// What an ask is about, as it stands when a run is due.
 struct Subject {
     monitor: MonitorId,
+    project: u32,
     meaning: Meaning,
     check: Arc<CheckSpec>,
 }
@@ -70,7 +70,7 @@ impl Scheduler {
             });
             return;
         }
-        if ask.count == 0 || self.asks.values().any(|other| is_same(&other.ask, &ask)) {
+        if ask.count == 0 || !self.nonces.insert(key(&ask)) {
             return;
         }
         let index = self.stamp();
@@ -81,25 +81,20 @@ impl Scheduler {
             due,
             waiting: false,
             stamp: index,
-            destination: Destination(0),
         };
         self.asks.insert(index, state);
         self.arm_ask(index, due);
     }
 
     fn no_room_for(&self, ask: &Ask) -> Option<Refusal> {
-        let Target::Assigned(monitor) = &ask.target else {
-            return (self.asks.len() >= ASKS_MAX).then_some(Refusal::TooMany);
+        let limit = match ask.target {
+            Target::Assigned(_) => ASKS_PER_MONITOR,
+            Target::Inline(_) => ASKS_MAX,
         };
-        let of_monitor = self
-            .asks
-            .values()
-            .filter(|other| {
-                !is_same(&other.ask, ask)
-                    && matches!(&other.ask.target, Target::Assigned(m) if m == monitor)
-            })
-            .count();
-        (self.asks.len() >= ASKS_MAX || of_monitor >= ASKS_PER_MONITOR).then_some(Refusal::TooMany)
+        let (monitor, nonce) = key(ask);
+        let of_monitor = self.nonces.range((monitor, 0)..=(monitor, u64::MAX));
+        let others = of_monitor.filter(|(_, other)| *other != nonce);
+        (others.count() >= limit).then_some(Refusal::TooMany)
     }
 
     /// What an ask is about, as it stands now; `None` when that is no longer assigned.
@@ -109,12 +104,14 @@ impl Scheduler {
                 let assignment = self.assigned.find(*monitor)?;
                 Some(Subject {
                     monitor: *monitor,
+                    project: assignment.project,
                     meaning: assignment.meaning,
                     check: assignment.check.clone(),
                 })
             }
             Target::Inline(check) => Some(Subject {
                 monitor: NO_MONITOR,
+                project: 0,
                 meaning: Meaning(0),
                 check: check.clone(),
             }),
@@ -140,29 +137,38 @@ impl Scheduler {
             self.next_of_ask(what.index, now.monotonic);
             return;
         }
-        state.destination = destination(&subject.check);
-        let destination = state.destination;
-        if self.concurrency.take(destination, true) {
-            self.start_asked(what, now, effects);
+        let permit = Permit {
+            destination: destination(subject.project, &subject.check),
+            class: match state.ask.answer_only {
+                true => Class::Manual,
+                false => Class::Confirmation,
+            },
+        };
+        if self.concurrency.is_free(permit) {
+            self.start_asked(what, permit, now, effects);
             return;
         }
         state.waiting = true;
         self.load.waiting += 1;
         let patience = state.ask.timeout.unwrap_or(subject.check.timeout);
         self.timers.push(state.due + patience, what);
-        self.concurrency.wait(what, destination);
+        self.concurrency.wait(permit, what, state.due);
     }
 
-    /// Starts a run asked for that has its permit.
-    pub(super) fn start_asked(&mut self, what: Ref, now: Now, effects: &mut Vec<Effect>) {
+    /// Starts an on-demand check whose permit is free.
+    pub(super) fn start_asked(
+        &mut self,
+        what: Ref,
+        permit: Permit,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
         let subject = self.subject(what.index);
         let stamp = self.stamp();
         let Some(state) = self.asks.get_mut(&what.index) else {
             return;
         };
         let Some(subject) = subject else {
-            let destination = state.destination;
-            self.concurrency.release(destination);
             self.drop_ask(what.index);
             return;
         };
@@ -174,10 +180,13 @@ impl Scheduler {
         // Neither armed nor waiting until it has ended; spacing counts from its start.
         state.stamp = stamp;
         state.due = now.monotonic;
+        self.concurrency.take(permit);
         let ticket = Ticket {
             of: what,
             born: what.index,
-            destination: state.destination,
+            monitor: subject.monitor,
+            permit,
+            ending: None,
         };
         effects.push(Effect::Start(state.due_run(subject, lateness), ticket));
         self.load.started += 1;
@@ -221,20 +230,17 @@ impl Scheduler {
     }
 
     fn drop_ask(&mut self, index: u32) {
-        if self.asks.remove(&index).is_some_and(|state| state.waiting) {
-            self.load.waiting = self.load.waiting.saturating_sub(1);
+        if let Some(state) = self.asks.remove(&index) {
+            self.nonces.remove(&key(&state.ask));
+            self.load.waiting = self.load.waiting.saturating_sub(state.waiting.into());
         }
     }
 }
 
-/// Whether an ask was sent twice.
-fn is_same(one: &Ask, other: &Ask) -> bool {
-    one.nonce == other.nonce
-        && match (&one.target, &other.target) {
-            (Target::Assigned(a), Target::Assigned(b)) => a == b,
-            (Target::Inline(_), Target::Inline(_)) => true,
-            (Target::Assigned(_), Target::Inline(_)) | (Target::Inline(_), Target::Assigned(_)) => {
-                false
-            }
-        }
+/// Identifies a request, which may be sent twice.
+const fn key(ask: &Ask) -> (MonitorId, u64) {
+    match ask.target {
+        Target::Assigned(monitor) => (monitor, ask.nonce),
+        Target::Inline(_) => (NO_MONITOR, ask.nonce),
+    }
 }

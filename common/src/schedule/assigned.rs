@@ -5,9 +5,9 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use super::assignment::{Assignment, CheckSpec};
-use super::concurrency::Destination;
+use super::concurrency::{Class, Destination, Permit};
 use super::exchange::{DueRun, Now};
-use super::first::Fresh;
+use super::first::{self, Fresh};
 use super::grid::Grid;
 use super::scheduler::Scheduler;
 use super::timers::Ref;
@@ -18,6 +18,8 @@ use crate::time::Time;
 
 /// The most concurrent planned runs of one monitor: a slot and a first check.
 const PLANNED_MAX: u8 = 2;
+/// After this many consecutive failures, a failure is confirmed and the monitor yields to others.
+const CONFIRMED_FAILURES: u8 = 2;
 
 /// One monitor in the schedule.
 #[derive(Debug)]
@@ -43,6 +45,10 @@ pub(super) struct Entry {
     pub(super) blocked: bool,
     /// Planned runs under way.
     pub(super) running: u8,
+    /// Consecutive checks that did not pass.
+    pub(super) failures: u8,
+    /// The monotonic start time of the latest scheduled check.
+    pub(super) last_started: Duration,
 }
 
 impl Entry {
@@ -51,6 +57,17 @@ impl Entry {
             index,
             stamp: self.stamp,
             asked: false,
+        }
+    }
+
+    pub(super) const fn permit(&self) -> Permit {
+        let class = match self.failures {
+            ..CONFIRMED_FAILURES => Class::Scheduled,
+            _ => Class::Failing,
+        };
+        Permit {
+            destination: self.destination,
+            class,
         }
     }
 
@@ -96,6 +113,10 @@ impl AssignedMonitors {
     pub(super) fn find(&self, monitor: MonitorId) -> Option<&Assignment> {
         let index = *self.places.get(&monitor)?;
         self.get(index).map(|entry| &entry.assignment)
+    }
+
+    pub(super) fn find_mut(&mut self, monitor: MonitorId) -> Option<&mut Entry> {
+        self.get_mut(*self.places.get(&monitor)?)
     }
 
     pub(super) fn get(&self, index: u32) -> Option<&Entry> {
@@ -147,10 +168,32 @@ impl Scheduler {
             fresh.extend(entry.map(|(index, entry)| Fresh {
                 monitor: entry.assignment.monitor,
                 what: entry.reference(index),
-                destination: entry.destination,
+                host: entry.destination.host,
             }));
         }
+        self.advance_distant_slots(&mut fresh, now);
         self.first.add(fresh);
+    }
+
+    /// Schedules a first check for new monitors that would otherwise stay unknown for a long time.
+    fn advance_distant_slots(&mut self, batch: &mut [Fresh], now: Now) {
+        let has_long_interval = |fresh: &&mut Fresh| {
+            let entry = self.assigned.get(fresh.what.index);
+            entry.is_some_and(|entry| entry.grid.interval() > first::LONG_INTERVAL)
+        };
+        for (fresh, delay) in first::spread(batch.iter_mut().filter(has_long_interval).collect()) {
+            let (index, due) = (fresh.what.index, now.monotonic + delay);
+            if self
+                .assigned
+                .get(index)
+                .is_some_and(|entry| due < entry.due)
+            {
+                self.arm_at(index, now.wall + delay, due, true);
+            }
+            if let Some(entry) = self.assigned.get(index) {
+                fresh.what = entry.reference(index);
+            }
+        }
     }
 
     pub(super) fn unassign(&mut self, list: &[MonitorId]) {
@@ -187,7 +230,7 @@ impl Scheduler {
         let interval = assignment.interval;
         let phase = identity::phase(assignment.monitor, interval, assignment.place);
         let grid = Grid::new(interval, phase);
-        let destination = destination(&assignment.check);
+        let destination = destination(assignment.project, &assignment.check);
         let Some(&index) = self.assigned.places.get(&assignment.monitor) else {
             let stamp = self.stamp();
             let index = self.assigned.insert(Entry {
@@ -203,6 +246,8 @@ impl Scheduler {
                 waiting: false,
                 blocked: false,
                 running: 0,
+                failures: 0,
+                last_started: Duration::ZERO,
             });
             self.arm(index, grid.at_or_after(now.wall), now);
             return Some(index);
@@ -219,7 +264,10 @@ impl Scheduler {
         entry.assignment = assignment;
         entry.grid = grid;
         entry.destination = destination;
-        if moved && !entry.first {
+        if re_meant {
+            entry.failures = 0;
+        }
+        if moved && (!entry.first || grid.after(now.wall) < entry.slot) {
             let (armed, due, next) = (entry.slot, entry.due, grid.after(now.wall));
             // A new phase must not postpone the next check, so an earlier slot still runs once.
             if same_interval && armed < next {
@@ -232,7 +280,7 @@ impl Scheduler {
     }
 }
 
-/// The host that a check goes to.
-pub(super) fn destination(check: &CheckSpec) -> Destination {
-    Destination(identity::h(check.kind.host().as_bytes()))
+pub(super) fn destination(project: u32, check: &CheckSpec) -> Destination {
+    let host = identity::h(check.kind.host().as_bytes()) as u32;
+    Destination { project, host }
 }

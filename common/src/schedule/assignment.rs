@@ -49,6 +49,9 @@ pub struct Assignment {
     pub place: Place,
     /// What is done.
     pub check: Arc<CheckSpec>,
+    /// A hash of the project, by which an overloaded agent shares its capacity. Zero for `default`.
+    #[doc(hidden)]
+    pub project: u32,
 }
 
 impl Assignment {
@@ -79,6 +82,7 @@ impl Assignment {
             spec_hash: identity::spec_hash(meaning, spec.interval, spec.timeout, place),
             interval: spec.interval,
             place,
+            project: 0,
             check: Arc::new(CheckSpec {
                 kind: spec.kind.clone(),
                 timeout: spec.timeout,

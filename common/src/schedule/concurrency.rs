@@ -1,24 +1,27 @@
-//! ConcurrencyLimits: how many checks run at once, in all and per destination, and who waits for one.
+//! Limits the number of concurrent checks, and shares that capacity when it runs out.
 //!
-//! A fifth of both bounds is kept for runs asked for: in a large outage the planned checks hang
-//! until their timeouts and hold every permit, and just then the re-checks decide. A run that has
-//! to wait goes into its destination's queue while that is full, else into the common queue; runs
-//! asked for go first in both.
+//! A running check is never canceled, and one that hangs holds its permit until its timeout. Each
+//! [`Class`] may therefore use only a part of the capacity. Within a class, a free permit goes to the
+//! project with the fewest running checks, then to the host with the fewest, and then to the monitor
+//! that was checked least recently.
 //!
-//! # What this module does not do
-//! It knows neither time nor monitors. Whether a waiting run is still wanted is known to the
-//! scheduler alone, which drops stale ones as they come out.
+//! Only the scheduler knows whether a waiting check is still wanted. It drops the stale ones that
+//! [`ConcurrencyLimits::next`] returns.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
 use super::timers::Ref;
 
-/// Bounds on checks that run at once.
+/// Manual checks have no schedule that would spread them.
+const MANUAL_PER_HOST: u32 = 10;
+
+/// Limits on concurrent checks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Limits {
-    /// In all.
+    /// In total.
     pub checks: u32,
-    /// On one destination host.
+    /// For one project and host. Unlimited by default, because it would delay scheduled checks.
     pub per_destination: u32,
 }
 
@@ -26,145 +29,222 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             checks: 512,
-            per_destination: 10,
+            per_destination: u32::MAX,
         }
     }
 }
 
-/// A destination host, by its hash. Two that collide share a bound, which harms nobody.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Destination(pub(super) u64);
+/// The hashes of a project and a target host. Two that collide only share their turns.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub(super) struct Destination {
+    pub(super) project: u32,
+    pub(super) host: u32,
+}
 
-/// What share of a bound is kept for runs asked for.
-const ASKED_SHARE: u32 = 5;
+/// Why a check runs, in order of priority.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Class {
+    Manual,
+    Confirmation,
+    Scheduled,
+    /// A scheduled check of a monitor that keeps failing.
+    Failing,
+}
 
-/// A run that waits.
-type Waiting = (Ref, Destination);
+const CLASSES: [Class; 4] = [
+    Class::Manual,
+    Class::Confirmation,
+    Class::Scheduled,
+    Class::Failing,
+];
 
+/// A value for each [`Class`].
+type ByClass<T> = [T; CLASSES.len()];
+
+/// What a check counts against.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Permit {
+    pub(super) destination: Destination,
+    pub(super) class: Class,
+}
+
+/// The checks of one class for one destination.
 #[derive(Debug, Default)]
 struct Queue {
-    asked: VecDeque<Waiting>,
-    planned: VecDeque<Waiting>,
+    running: u32,
+    /// By seniority and index, so that a monitor has one entry however often it has to wait.
+    waiting: BTreeMap<(Duration, u32), Ref>,
 }
+
+/// Orders the queues of a project: by running checks, then by the seniority of the first entry.
+type Rank = (u32, Duration, Destination);
 
 impl Queue {
-    fn of(&mut self, asked: bool) -> &mut VecDeque<Waiting> {
-        if asked {
-            &mut self.asked
-        } else {
-            &mut self.planned
-        }
-    }
-
-    fn is_empty(&self) -> bool {
-        self.asked.is_empty() && self.planned.is_empty()
+    fn rank(&self, destination: Destination) -> Option<Rank> {
+        let (&(since, _), _) = self.waiting.first_key_value()?;
+        Some((self.running, since, destination))
     }
 }
 
-#[derive(Debug, Default)]
-struct HostQueue {
-    running: u32,
-    waiting: Queue,
-}
-
-/// Who runs and who waits.
 #[derive(Debug)]
 pub(super) struct ConcurrencyLimits {
     limits: Limits,
-    running: u32,
-    queues: HashMap<Destination, HostQueue>,
-    queue: Queue,
+    /// At most `limits.checks`.
+    capacity: u32,
+    running: ByClass<u32>,
+    running_by_project: BTreeMap<u32, u32>,
+    queues: HashMap<Destination, ByClass<Queue>>,
+    /// The queues that have waiting checks, by project.
+    backlog: ByClass<BTreeMap<u32, BTreeSet<Rank>>>,
 }
 
 impl ConcurrencyLimits {
     pub(super) fn new(limits: Limits) -> Self {
+        let limits = Limits {
+            checks: limits.checks.max(1),
+            per_destination: limits.per_destination.max(1),
+        };
         Self {
-            limits: Limits {
-                checks: limits.checks.max(1),
-                per_destination: limits.per_destination.max(1),
-            },
-            running: 0,
+            limits,
+            capacity: limits.checks,
+            running: ByClass::default(),
+            running_by_project: BTreeMap::new(),
             queues: HashMap::new(),
-            queue: Queue::default(),
+            backlog: ByClass::default(),
         }
     }
 
     pub(super) fn running(&self) -> u32 {
-        self.running
+        self.running.iter().sum()
     }
 
-    /// Takes a permit, if one is free.
-    pub(super) fn take(&mut self, destination: Destination, asked: bool) -> bool {
-        if !has_room(self.running, self.limits.checks, asked) {
-            return false;
-        }
-        let queue = self.queues.entry(destination).or_default();
-        if !has_room(queue.running, self.limits.per_destination, asked) {
-            return false;
-        }
-        queue.running += 1;
-        self.running += 1;
-        true
+    pub(super) const fn capacity(&self) -> u32 {
+        self.capacity
     }
 
-    /// Lets a run wait that got no permit.
-    pub(super) fn wait(&mut self, run: Ref, destination: Destination) {
-        let queue = self.queues.entry(destination).or_default();
-        let queue = if has_room(queue.running, self.limits.per_destination, run.asked) {
-            &mut self.queue
-        } else {
-            &mut queue.waiting
+    /// Adapts to checks that need several sockets each, as when a name has many addresses that hang.
+    pub(super) fn reduce_capacity(&mut self) {
+        let reduced = (self.running() * 3 / 4).max(self.limits.checks.div_ceil(16));
+        self.capacity = self.capacity.min(reduced);
+    }
+
+    pub(super) const fn restore_capacity(&mut self) {
+        self.capacity = self.limits.checks;
+    }
+
+    /// Whether a check may start without waiting for its turn.
+    pub(super) fn is_free(&self, permit: Permit) -> bool {
+        let queues = self.queues.get(&permit.destination);
+        let on_host = queues.map_or(0, |queues| queues[permit.class as usize].running);
+        self.backlog.iter().all(BTreeMap::is_empty)
+            && self.has_room(permit.class, on_host)
+            && self.is_below_host_limit(permit.destination)
+    }
+
+    pub(super) fn take(&mut self, permit: Permit) {
+        self.count(permit, 1);
+    }
+
+    pub(super) fn release(&mut self, permit: Permit) {
+        self.count(permit, -1);
+    }
+
+    /// Queues a check. An earlier `since` goes first.
+    pub(super) fn wait(&mut self, permit: Permit, run: Ref, since: Duration) {
+        self.update(permit, |queue| {
+            queue.waiting.insert((since, run.index), run)
+        });
+    }
+
+    /// Removes and returns the next waiting check that may take its permit.
+    pub(super) fn next(&mut self) -> Option<(Ref, Permit)> {
+        // Without a share of their own, failing monitors might never be seen to recover.
+        let is_starved = self.running[Class::Failing as usize] < (self.capacity - 1).div_ceil(10);
+        let mut classes = is_starved
+            .then_some(Class::Failing)
+            .into_iter()
+            .chain(CLASSES);
+        let permit = classes.find_map(|class| self.next_in(class))?;
+        let (_, run) = self.update(permit, |queue| queue.waiting.pop_first())?;
+        Some((run, permit))
+    }
+
+    fn next_in(&self, class: Class) -> Option<Permit> {
+        let candidates = self.backlog[class as usize]
+            .iter()
+            .filter_map(|(project, ranks)| {
+                let mut ranks = ranks
+                    .iter()
+                    .take_while(|(on_host, ..)| self.has_room(class, *on_host));
+                let rank =
+                    ranks.find(|(.., destination)| self.is_below_host_limit(*destination))?;
+                Some((self.running_by_project.get(project), rank))
+            });
+        let (_, &(.., destination)) = candidates.min()?;
+        Some(Permit { destination, class })
+    }
+
+    /// `on_host` is the number of running checks of this class for the same destination.
+    fn has_room(&self, class: Class, on_host: u32) -> bool {
+        // A few hanging hosts cannot take the last tenth.
+        let capacity = match on_host {
+            0 => self.capacity,
+            _ => self.capacity - self.capacity / 10,
         };
-        queue.of(run.asked).push_back((run, destination));
+        let [manual, confirmation, scheduled, failing] = self.running;
+        let may_request = manual + confirmation < capacity.div_ceil(2);
+        let may_schedule = scheduled + failing < capacity - capacity / 5;
+        self.running() < capacity
+            && match class {
+                Class::Manual => may_request && on_host < MANUAL_PER_HOST,
+                Class::Confirmation => may_request,
+                Class::Scheduled => may_schedule,
+                Class::Failing => may_schedule && failing < self.capacity - self.capacity / 5 * 2,
+            }
     }
 
-    /// Gives a permit back.
-    pub(super) fn release(&mut self, destination: Destination) {
-        self.running = self.running.saturating_sub(1);
-        if let Some(queue) = self.queues.get_mut(&destination) {
-            queue.running = queue.running.saturating_sub(1);
+    fn is_below_host_limit(&self, destination: Destination) -> bool {
+        let queues = self.queues.get(&destination).into_iter().flatten();
+        queues.map(|queue| queue.running).sum::<u32>() < self.limits.per_destination
+    }
+
+    fn count(&mut self, permit: Permit, change: i32) {
+        let apply = |count: &mut u32| *count = count.saturating_add_signed(change);
+        apply(&mut self.running[permit.class as usize]);
+        self.update(permit, |queue| apply(&mut queue.running));
+        let project = permit.destination.project;
+        let of_project = self.running_by_project.entry(project).or_default();
+        apply(of_project);
+        if *of_project == 0 {
+            self.running_by_project.remove(&project);
         }
-        self.offer(destination);
     }
 
-    /// Lets the next run of a destination's queue compete for a permit, after one was given back or
-    /// the one that was let out turned out to be stale.
-    pub(super) fn offer(&mut self, destination: Destination) {
-        let Some(queue) = self.queues.get_mut(&destination) else {
-            return;
-        };
-        for asked in [true, false] {
-            if has_room(queue.running, self.limits.per_destination, asked)
-                && let Some(next) = queue.waiting.of(asked).pop_front()
-            {
-                self.queue.of(asked).push_back(next);
-                return;
+    /// Changes a queue, and keeps the backlog in order.
+    fn update<T>(&mut self, permit: Permit, change: impl FnOnce(&mut Queue) -> T) -> T {
+        let Permit { destination, class } = permit;
+        let queues = self.queues.entry(destination).or_default();
+        let queue = &mut queues[class as usize];
+        let before = queue.rank(destination);
+        let result = change(queue);
+        let after = queue.rank(destination);
+        if before != after {
+            let backlog = &mut self.backlog[class as usize];
+            let ranks = backlog.entry(destination.project).or_default();
+            if let Some(before) = before {
+                ranks.remove(&before);
+            }
+            ranks.extend(after);
+            if ranks.is_empty() {
+                backlog.remove(&destination.project);
             }
         }
-        if queue.running == 0 && queue.waiting.is_empty() {
+        if queues
+            .iter()
+            .all(|it| it.running == 0 && it.waiting.is_empty())
+        {
             self.queues.remove(&destination);
         }
+        result
     }
-
-    /// The next waiting run that may take a permit now.
-    pub(super) fn next(&mut self) -> Option<Waiting> {
-        for asked in [true, false] {
-            if !has_room(self.running, self.limits.checks, asked) {
-                continue;
-            }
-            while let Some((run, destination)) = self.queue.of(asked).pop_front() {
-                let queue = self.queues.entry(destination).or_default();
-                if has_room(queue.running, self.limits.per_destination, asked) {
-                    return Some((run, destination));
-                }
-                queue.waiting.of(asked).push_back((run, destination));
-            }
-        }
-        None
-    }
-}
-
-fn has_room(running: u32, limit: u32, asked: bool) -> bool {
-    let kept = if asked { 0 } else { limit / ASKED_SHARE };
-    running < limit - kept
 }

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::assignment::{Assignment, CheckSpec};
-use super::concurrency::Destination;
+use super::concurrency::Permit;
 use super::timers::Ref;
 use crate::id::MonitorId;
 use crate::monitor::Meaning;
+use crate::outcome::{Outcome, ReasonCode};
 use crate::result::Run;
 use crate::time::Time;
 
@@ -133,7 +134,33 @@ pub struct DueRun {
 pub struct Ticket {
     pub(super) of: Ref,
     pub(super) born: u32,
-    pub(super) destination: Destination,
+    pub(super) monitor: MonitorId,
+    pub(super) permit: Permit,
+    pub(super) ending: Option<Ending>,
+}
+
+/// The outcome of a check, as far as it affects scheduling.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ending {
+    Passed,
+    Failed,
+    OutOfDescriptors,
+}
+
+impl Ticket {
+    /// Records the outcome of the check, which determines the monitor's priority during an overload.
+    #[doc(hidden)]
+    pub fn record(&mut self, outcome: &Outcome) {
+        self.ending = match outcome {
+            Outcome::Up | Outcome::Degraded(_) => Some(Ending::Passed),
+            Outcome::Inconclusive(it) if it.code == ReasonCode::AgentDescriptors => {
+                Some(Ending::OutOfDescriptors)
+            }
+            Outcome::Inconclusive(it) if it.code == ReasonCode::AgentOverload => None,
+            // A hanging resolver or proxy holds permits just like a hanging target.
+            Outcome::Down(_) | Outcome::Inconclusive(_) => Some(Ending::Failed),
+        };
+    }
 }
 
 /// How the scheduler fares; counters since it was last asked.

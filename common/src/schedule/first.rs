@@ -14,6 +14,9 @@
 //! A host that is checked every two seconds or more often thus gets at most twice its steady rate,
 //! after the first three.
 //!
+//! At this rate, a large batch with long intervals would stay unknown for minutes, so its first
+//! checks are also [`spread`] over less than a minute.
+//!
 //! The newest batch goes first: a monitor that is added while hundreds wait is checked at once.
 //! Within a batch the order is that of the ids, which is the same on all agents, so that a monitor
 //! gets the votes of its regions together.
@@ -22,7 +25,6 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use super::concurrency::Destination;
 use super::timers::Ref;
 use crate::id::MonitorId;
 
@@ -33,6 +35,26 @@ pub(super) const AT_ONCE: u32 = 3;
 pub(super) const HOST_SPACING: Duration = Duration::from_secs(2);
 /// The time between further first checks, whatever their host.
 pub(super) const SPACING: Duration = Duration::from_millis(500);
+
+/// Monitors with a longer interval do not wait for their first slot.
+pub(super) const LONG_INTERVAL: Duration = Duration::from_secs(60);
+const SPREAD_OVER: Duration = Duration::from_secs(50);
+/// A batch takes longer than [`SPREAD_OVER`] rather than exceed these rates.
+const SPREAD_SPACING_MIN: Duration = Duration::from_millis(10);
+const SPREAD_HOST_SPACING_MIN: Duration = Duration::from_millis(100);
+
+/// Pairs each monitor with the delay of its first check, which is the same on all agents.
+pub(super) fn spread(mut batch: Vec<&mut Fresh>) -> impl Iterator<Item = (&mut Fresh, Duration)> {
+    batch.sort_unstable_by_key(|fresh| fresh.monitor);
+    let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
+    let spacing = (SPREAD_OVER / count.max(1)).max(SPREAD_SPACING_MIN);
+    let mut latest: HashMap<u32, Duration> = HashMap::new();
+    batch.into_iter().zip(1..).map(move |(fresh, position)| {
+        let delay = latest.entry(fresh.host).or_default();
+        *delay = (*delay + SPREAD_HOST_SPACING_MIN).max(spacing * position);
+        (fresh, *delay)
+    })
+}
 
 /// How fast first checks may follow each other.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +87,7 @@ impl Pace {
 pub(super) struct Fresh {
     pub(super) monitor: MonitorId,
     pub(super) what: Ref,
-    pub(super) destination: Destination,
+    pub(super) host: u32,
 }
 
 /// The monitors that wait for a first check.
@@ -73,7 +95,7 @@ pub(super) struct Fresh {
 pub(super) struct FirstChecks {
     all: Pace,
     /// Of the hosts that had a first check of late.
-    hosts: HashMap<Destination, Pace>,
+    hosts: HashMap<u32, Pace>,
     /// The next one last.
     waiting: Vec<Fresh>,
     next_at: Duration,
@@ -130,26 +152,24 @@ impl FirstChecks {
         self.waiting.shrink_to(2 * self.waiting.len());
         self.hosts.retain(|_, pace| pace.rested_at > now);
         while self.all.free_at() <= now {
-            let is_free = |fresh: &Fresh| self.host_free_at(fresh.destination) <= now;
+            let is_free = |fresh: &Fresh| self.host_free_at(fresh.host) <= now;
             let Some(at) = self.waiting.iter().rposition(is_free) else {
                 break;
             };
             let fresh = self.waiting.remove(at);
             self.all.start(now);
-            let host = self.hosts.entry(fresh.destination);
+            let host = self.hosts.entry(fresh.host);
             host.or_insert(Pace::new(HOST_SPACING)).start(now);
             due.push(fresh.what);
         }
         let waiting = self.waiting.iter();
-        let host = waiting
-            .map(|fresh| self.host_free_at(fresh.destination))
-            .min();
+        let host = waiting.map(|fresh| self.host_free_at(fresh.host)).min();
         self.next_at = host.unwrap_or_default().max(self.all.free_at());
         due
     }
 
-    fn host_free_at(&self, destination: Destination) -> Duration {
-        let pace = self.hosts.get(&destination);
+    fn host_free_at(&self, host: u32) -> Duration {
+        let pace = self.hosts.get(&host);
         pace.map_or(Duration::ZERO, Pace::free_at)
     }
 }

@@ -12,7 +12,7 @@
 //! - Waiting for a permit is *lateness*, never latency. A planned run that cannot start within half
 //!   its interval ends as overload, so two planned starts are never closer than that half. Only a
 //!   first check may be followed sooner, by the next slot.
-//! - Runs asked for are outside the slots, go first, and have a share of the concurrency to themselves.
+//! - A check waits for others only if the whole agent is short of capacity (`concurrency`).
 //! - Timers are monotonic. A wall clock that steps changes what slots are called, not how many
 //!   checks start; no slot is ever called by a time in the future.
 //!
@@ -26,6 +26,7 @@ mod concurrency;
 mod exchange;
 mod first;
 mod grid;
+mod overload;
 mod placement;
 mod scheduler;
 mod timers;

@@ -62,7 +62,10 @@ impl Placement {
     #[must_use]
     pub fn assignment(&self) -> Assignment {
         let monitor = self.monitor();
-        let assignment = Assignment::at(monitor.id, self.meaning, &monitor.spec, self.place);
+        let mut assignment = Assignment::at(monitor.id, self.meaning, &monitor.spec, self.place);
+        if !monitor.project.is_default() {
+            assignment.project = identity::h(monitor.project.as_bytes()) as u32;
+        }
         match self.public_only {
             true => assignment.public_only(),
             false => assignment,

@@ -1,23 +1,28 @@
 //! The scheduler: the machine between the assignment and the checks.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use super::asks::AskState;
 use super::assigned::{AssignedMonitors, Entry};
-use super::concurrency::{ConcurrencyLimits, Limits};
-use super::exchange::{Effect, Input, Load, Now, Ticket};
+use super::concurrency::{ConcurrencyLimits, Limits, Permit};
+use super::exchange::{Effect, Ending, Input, Load, Now, Ticket};
 use super::first::FirstChecks;
+use super::overload::{DELAY_MIN, Overload};
 use super::timers::{Ref, TimerQueue};
+use crate::id::MonitorId;
+use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
-/// Most asks under way at once; more are refused. The coordinator's budgets stay far below.
+/// Maximum number of concurrent requests for checks that belong to no assigned monitor.
 pub const ASKS_MAX: usize = 1024;
 /// Maximum number of concurrent requests for one monitor, which limits how many of its checks
 /// overlap: a confirmation round, a manual check, and two verifications for its dependencies. A
 /// verification can start while slower agents still run the previous one.
 pub const ASKS_PER_MONITOR: usize = 4;
 
+/// How long the capacity stays reduced after the agent ran out of file descriptors.
+const REDUCED_FOR: Duration = Duration::from_secs(60);
 /// A timer that rings this late means that the process slept: slots missed by then are skipped.
 const SLEPT_MIN: Duration = Duration::from_secs(1);
 /// A slot's time that is further than this from the wall clock means that the clock was stepped.
@@ -33,9 +38,13 @@ pub struct Scheduler {
     pub(super) assigned: AssignedMonitors,
     pub(super) first: FirstChecks,
     pub(super) asks: HashMap<u32, AskState>,
+    /// The monitor and the nonce of each entry in `asks`.
+    pub(super) nonces: BTreeSet<(MonitorId, u64)>,
     pub(super) timers: TimerQueue,
     pub(super) concurrency: ConcurrencyLimits,
     pub(super) load: Load,
+    overload: Overload,
+    reduced_until: Duration,
     stamps: u32,
 }
 
@@ -50,6 +59,9 @@ impl Scheduler {
             timers: TimerQueue::default(),
             concurrency: ConcurrencyLimits::new(limits),
             load: Load::default(),
+            nonces: BTreeSet::new(),
+            overload: Overload::default(),
+            reduced_until: Duration::ZERO,
             stamps: 0,
         }
     }
@@ -100,6 +112,18 @@ impl Scheduler {
         }
     }
 
+    /// The fault to report while scheduled checks keep starting late for lack of capacity.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overload(&self, now: Now) -> Option<Reason> {
+        self.overload.is_active(now.monotonic).then(|| {
+            let limit = self.concurrency.capacity();
+            let text =
+                format!("checks are late or skipped at its limit of {limit} concurrent checks");
+            Reason::new(ReasonCode::AgentOverload, text)
+        })
+    }
+
     /// A stamp that no state had before.
     pub(super) fn stamp(&mut self) -> u32 {
         self.stamps = self.stamps.wrapping_add(1);
@@ -133,23 +157,40 @@ impl Scheduler {
         }
     }
 
-    /// Gives free concurrency to those who wait.
+    /// Gives free permits to waiting checks.
     fn pump(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        while let Some((what, destination)) = self.concurrency.next() {
-            if !is_live(&self.assigned, &self.asks, what)
-                || !self.concurrency.take(destination, what.asked)
-            {
-                self.concurrency.offer(destination);
-            } else if what.asked {
-                self.start_asked(what, now, effects);
-            } else {
-                self.start_planned(what, now, effects);
+        if now.monotonic >= self.reduced_until {
+            self.concurrency.restore_capacity();
+        }
+        while let Some((what, permit)) = self.concurrency.next() {
+            match (is_live(&self.assigned, &self.asks, what), what.asked) {
+                (false, _) => {}
+                (true, true) => self.start_asked(what, permit, now, effects),
+                (true, false) => {
+                    let entry = self.assigned.get(what.index);
+                    if entry.is_some_and(|entry| now.monotonic >= entry.due + DELAY_MIN) {
+                        self.overload.record_delay(now.monotonic);
+                    }
+                    self.start_planned(what, permit, now, effects);
+                }
             }
         }
     }
 
     fn finished(&mut self, ticket: Ticket, now: Now, effects: &mut Vec<Effect>) {
-        self.concurrency.release(ticket.destination);
+        self.concurrency.release(ticket.permit);
+        match (ticket.ending, self.assigned.find_mut(ticket.monitor)) {
+            (Some(Ending::OutOfDescriptors), _) => {
+                self.concurrency.reduce_capacity();
+                self.reduced_until = now.monotonic + REDUCED_FOR;
+                self.overload.record_delay(now.monotonic);
+            }
+            (Some(Ending::Passed), Some(entry)) => entry.failures = 0,
+            (Some(Ending::Failed), Some(entry)) => {
+                entry.failures = entry.failures.saturating_add(1)
+            }
+            (None, _) | (_, None) => {}
+        }
         if ticket.of.asked {
             self.asked_finished(&ticket, now);
             return;
@@ -197,9 +238,9 @@ impl Scheduler {
         let Some(entry) = self.assigned.live_mut(what) else {
             return;
         };
-        let may_start = entry.may_start();
-        if may_start && self.concurrency.take(entry.destination, false) {
-            self.start_planned(what, now, effects);
+        let (may_start, permit) = (entry.may_start(), entry.permit());
+        if may_start && self.concurrency.is_free(permit) {
+            self.start_planned(what, permit, now, effects);
             return;
         }
         entry.blocked = !may_start;
@@ -209,22 +250,26 @@ impl Scheduler {
             self.timers.push(entry.due + entry.patience(), what);
         }
         if may_start {
-            self.concurrency.wait(what, entry.destination);
+            self.concurrency.wait(permit, what, entry.last_started);
         }
     }
 
-    /// Starts a planned run that has its permit, and arms the next.
-    fn start_planned(&mut self, what: Ref, now: Now, effects: &mut Vec<Effect>) {
+    /// Starts a planned run whose permit is free, and arms the next.
+    fn start_planned(&mut self, what: Ref, permit: Permit, now: Now, effects: &mut Vec<Effect>) {
         let Some(entry) = self.assigned.get_mut(what.index) else {
             return;
         };
+        self.concurrency.take(permit);
         entry.running += 1;
+        entry.last_started = now.monotonic;
         rename(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         let ticket = Ticket {
             of: what,
             born: entry.born,
-            destination: entry.destination,
+            monitor: entry.assignment.monitor,
+            permit,
+            ending: None,
         };
         effects.push(Effect::Start(entry.due_run(lateness), ticket));
         self.load.started += 1;
@@ -254,6 +299,9 @@ impl Scheduler {
         let lateness = now.monotonic.saturating_sub(entry.due);
         effects.push(Effect::Overloaded(entry.due_run(lateness)));
         self.load.skipped += 1;
+        if !entry.blocked {
+            self.overload.record_delay(now.monotonic);
+        }
         let next = entry.grid.after(entry.slot.max(now.wall));
         if !entry.first {
             entry.slot = entry.grid.after(entry.slot);

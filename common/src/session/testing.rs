@@ -56,6 +56,7 @@ pub(super) fn settings() -> Settings {
 pub(super) fn assigned(n: u8, version: u64) -> Assigned {
     let url = url::Url::parse("https://api.example.org/health").unwrap();
     Assigned::Known(Assignment {
+        project: 0,
         monitor: monitor(n),
         meaning: Meaning(version),
         spec_hash: version,

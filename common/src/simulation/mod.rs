@@ -45,8 +45,14 @@ use notifications::Recipients;
 use replay::Replay;
 use timeline::{Change, Timeline};
 
-/// The keys of the monitor settings that make up a policy.
+/// The policy settings other than `down_after`. The length is part of this constant's released type.
 pub const POLICY_KEYS: [&str; 4] = ["quorum", "failures", "successes", "regional_after"];
+/// All settings that a simulation can change.
+#[doc(hidden)]
+pub const SIMULATED_KEYS: [&str; 5] = {
+    let [quorum, failures, successes, regional_after] = POLICY_KEYS;
+    [quorum, failures, successes, regional_after, "down_after"]
+};
 /// The length of the simulated period if the caller specifies none.
 pub const PERIOD_DEFAULT: Duration = Duration::from_hours(7 * 24);
 
@@ -143,6 +149,12 @@ impl Simulation {
             first_result_at: None,
             results_in_period: 0,
         }
+    }
+
+    /// Leaves a region out of the quorum for the whole period. Past rejections are not stored.
+    #[doc(hidden)]
+    pub fn decline(&mut self, region: &Region) {
+        self.for_both(|replay, to| replay.decline(region, to));
     }
 
     /// The start times of the results to replay next. `None` once the period is complete.
@@ -301,7 +313,7 @@ impl Simulation {
 fn warm_up_start(scenario: &Scenario<'_>) -> Time {
     let time_to_decide = |spec: &MonitorSpec| {
         let checks = u32::from(spec.failures.max(spec.successes).get()) + 2;
-        (spec.interval * checks).saturating_add(spec.regional_after)
+        (spec.interval * checks).saturating_add(spec.regional_after.max(spec.down_after))
     };
     let lead = time_to_decide(&scenario.monitor.spec)
         .max(time_to_decide(&scenario.proposed))

@@ -10,6 +10,7 @@ use crate::decide::{Constants, Durable, Effect, Input, MonitorState};
 use crate::id::Epoch;
 use crate::incident::{Incident, IncidentFilter, NotifiedChannel};
 use crate::monitor::{Monitor, MonitorSpec};
+use crate::name::Region;
 use crate::quorum::{Policy, Quorum};
 use crate::time::Time;
 
@@ -27,6 +28,7 @@ pub(super) struct Replay {
     notified: Vec<NotifiedChannel>,
     /// The notifications about the open incident in the reported period.
     notifications: u32,
+    declined: Vec<Region>,
     outcome: PolicyOutcome,
 }
 
@@ -59,6 +61,7 @@ impl Replay {
             effects: Vec::new(),
             notified: Vec::new(),
             notifications: 0,
+            declined: Vec::new(),
             outcome,
         }
     }
@@ -93,10 +96,24 @@ impl Replay {
         let (spec, quorum) = (&mut self.monitor.spec, self.outcome.quorum);
         spec.interval = settings.interval;
         spec.regions.clone_from(&settings.regions);
+        let eligible = spec.regions.iter().filter(|it| !self.declined.contains(it));
+        if Quorum::new(quorum, eligible.count()).is_ok() {
+            spec.regions.retain(|it| !self.declined.contains(it));
+        }
         // The monitor may have had fewer regions than today's quorum requires.
         spec.quorum = Quorum::new(quorum, spec.regions.len()).map_or(Policy::All, |_| quorum);
         self.monitor.paused = settings.paused;
         self.save(to);
+    }
+
+    pub(super) fn decline(&mut self, region: &Region, to: &Recipients) {
+        self.declined.push(region.clone());
+        let settings = Settings {
+            interval: self.monitor.spec.interval,
+            regions: self.monitor.spec.regions.clone(),
+            paused: self.monitor.paused,
+        };
+        self.edit(&settings, to);
     }
 
     pub(super) fn resume(&mut self, to: &Recipients) {

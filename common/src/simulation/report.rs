@@ -44,6 +44,9 @@ pub struct PolicyOutcome {
     pub successes: NonZeroU8,
     /// The delay before a regional incident opens.
     pub regional_after: Duration,
+    /// How long an outage must last before an incident opens.
+    #[doc(hidden)]
+    pub down_after: Duration,
     /// The latest [`INCIDENTS_MAX`] incidents, oldest first.
     pub incidents: VecDeque<SimulatedIncident>,
     /// The number of incidents, including those that are not listed.
@@ -91,6 +94,7 @@ impl PolicyOutcome {
             failures: spec.failures,
             successes: spec.successes,
             regional_after: spec.regional_after,
+            down_after: spec.down_after,
             incidents: VecDeque::new(),
             incident_count: 0,
             notifications: 0,

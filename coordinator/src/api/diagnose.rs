@@ -56,6 +56,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
     let open = ctx.incidents(true);
     findings.extend(incidents::monitors(&open, monitors));
     findings.extend(incidents::incidents(&open, now));
+    findings.extend(incidents::resolved_while_down(ctx));
     findings.extend(projects::system_incidents(&others));
     Ok(v1::DiagnoseResponse {
         version: env!("CARGO_PKG_VERSION").to_owned(),

@@ -173,7 +173,9 @@ impl Dispatch {
             },
             answer: false,
         };
-        if live.sender.try_send(ToAgent::CheckNow(asked)).is_err() {
+        // Leave room for deltas, which close the session if the queue is full.
+        let is_crowded = live.sender.capacity() < live.sender.max_capacity() / 16;
+        if is_crowded || live.sender.try_send(ToAgent::CheckNow(asked)).is_err() {
             self.undelivered.fetch_add(1, Ordering::Relaxed);
         }
     }

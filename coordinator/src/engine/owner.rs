@@ -14,8 +14,9 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::{
-    CheckNow, Effect, Input, MonitorState, Outvoted, Readings, StatusSummary,
+    CheckNow, Effect, Input, MonitorState, Outvoted, Readings, Status, StatusSummary,
 };
+use vigilmon_common::fleet::budget::Allowance;
 use vigilmon_common::id::{AgentId, MonitorId, ProjectId};
 use vigilmon_common::incident::Refusal;
 use vigilmon_common::monitor::Monitor;
@@ -28,7 +29,7 @@ use vigilmon_runtime::fault;
 
 use super::applied::Ticket;
 use super::context::EngineContext;
-use super::dependencies::{Dependents, Verified, has_dependents};
+use super::dependencies::{Dependents, Verified, check_ancestors, has_dependents};
 use super::pending_commit::PendingCommit;
 use super::reroutes::Reroutes;
 use crate::store::{Change, RegionResult};
@@ -63,6 +64,7 @@ struct Watched {
     readings: Readings,
     history: RecentHistory,
     outvoted: Box<[Outvoted]>,
+    allowance: Allowance,
     /// What was stored of it when it was adopted rests on all results that started up to then.
     settled: Time,
 }
@@ -97,7 +99,8 @@ pub(crate) struct Owner {
     monitors: HashMap<MonitorId, Box<Watched>>,
     timers: BinaryHeap<Reverse<(Time, MonitorId)>>,
     effects: Vec<Effect>,
-    checks: Vec<(MonitorId, CheckNow)>,
+    /// Each with whether it may use its monitor's own allowance.
+    checks: Vec<(MonitorId, CheckNow, bool)>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     /// Monitors whose readings are newer than those in the cache.
     new_readings: Vec<(ProjectId, MonitorId)>,
@@ -162,6 +165,7 @@ impl Owner {
             state,
             armed: None,
             outvoted: Box::default(),
+            allowance: Allowance::default(),
         };
         let project = self.context.projects.get(watched.monitor.project);
         project
@@ -314,17 +318,29 @@ impl Owner {
             Input::Result(result) | Input::Replay(result) => Some(result),
             _ => None,
         };
+        let down_at = watched.state.down_at();
+        // After a reconnection, and during long outages, the checks of many monitors are due together.
+        let is_spread = match input {
+            Input::Result(_) => true,
+            Input::Tick if watched.summary.status != Status::Down => true,
+            _ => down_at.is_some_and(|at| at <= now),
+        };
         let verified = Verified::of(&watched.state);
         let answer = watched.state.on(input, now, &mut self.effects);
         if Verified::of(&watched.state) != verified {
             self.unpublished.push((project, id));
+        }
+        let starts_failing = (!watched.summary.failing && watched.state.status_summary().failing)
+            || (down_at.is_none() && watched.state.down_at().is_some());
+        if starts_failing && !watched.monitor.spec.down_after.is_zero() {
+            check_ancestors(&self.context, project, id, now);
         }
         if watched.record(result, now) {
             self.new_readings.push((project, id));
         }
         for effect in self.effects.drain(..) {
             match effect {
-                Effect::CheckNow(check) => self.checks.push((id, check)),
+                Effect::CheckNow(check) => self.checks.push((id, check, is_spread)),
                 Effect::Transition(mut incident) => {
                     let state = self.context.projects.get(project);
                     let directory = state.directory.read();
@@ -384,11 +400,16 @@ impl Owner {
     /// `CheckNow` leaves before the state commit: it tells nobody anything.
     fn ask(&mut self) {
         let now = self.context.clock.monotonic();
-        for (monitor, check) in self.checks.drain(..) {
-            if let Some(watched) = self.monitors.get(&monitor) {
+        for (monitor, check, is_spread) in self.checks.drain(..) {
+            if let Some(watched) = self.monitors.get_mut(&monitor) {
+                let (requests, interval) = (
+                    self.context.constants.budget_per_monitor,
+                    watched.monitor.spec.interval,
+                );
                 // In a large outage, the dependents must not use up the budget of their root cause.
                 let is_exempt = watched.state.is_verifying()
-                    || has_dependents(&self.context, watched.monitor.project, monitor);
+                    || has_dependents(&self.context, watched.monitor.project, monitor)
+                    || (is_spread && watched.allowance.take(check.agent, requests, interval, now));
                 let host = (!is_exempt).then(|| watched.monitor.spec.kind.host());
                 self.context.dispatch.check_now(monitor, host, &check, now);
             }

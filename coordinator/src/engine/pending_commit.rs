@@ -191,13 +191,25 @@ impl PendingCommit {
         };
         let mut incident = open.clone();
         self.dependencies.prepare(context, &mut incident, now);
-        let directory = self.routing(context, incident.project());
-        let rows = silenced::decide(row, &mut incident, notify, &directory, now, &mut || {
-            context.rows.next()
-        });
+        let routing = self.routing(context, incident.project());
+        Some(self.fire(context, row, incident, notify, &routing, now))
+    }
+
+    /// Evaluates a due row of an open incident under this routing.
+    pub(crate) fn fire(
+        &mut self,
+        context: &EngineContext,
+        row: Row,
+        mut incident: Incident,
+        notify: &[ChannelId],
+        routing: &Routing,
+        now: Time,
+    ) -> &Incident {
+        let mut next = || context.rows.next();
+        let rows = silenced::decide(row, &mut incident, notify, routing, now, &mut next);
         rows.first().into_iter().for_each(log_step);
         self.rows.extend(rows);
-        Some(self.put(incident))
+        self.put(incident)
     }
 
     /// Adds the notifications that an open incident lacks after a configuration change. Returns the

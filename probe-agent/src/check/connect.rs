@@ -21,7 +21,7 @@ use vigilmon_runtime::clock;
 
 use super::failure::{self, Failure, SystemRoutes};
 use super::trace::{Phase, Trace};
-use super::{Checker, proxy};
+use super::{Checker, proxy, sockets};
 
 /// How long an address may take before the next is tried beside it.
 const STAGGER: Duration = Duration::from_millis(250);
@@ -219,8 +219,13 @@ fn interleaved(ips: Vec<IpAddr>, port: u16) -> VecDeque<SocketAddr> {
 }
 
 pub(super) async fn open(address: SocketAddr) -> Result<TcpStream, Failure> {
-    let connected = TcpStream::connect(address).await;
+    let connected = sockets::connect_tcp(address).await;
     connected.map_err(|error| failure::connect(&error, address, &SystemRoutes))
+}
+
+fn lacks_descriptors(failure: &Failure) -> bool {
+    let reason = failure.outcome.reason();
+    reason.is_some_and(|reason| reason.code == ReasonCode::AgentDescriptors)
 }
 
 async fn race<T, F>(
@@ -247,6 +252,8 @@ where
         };
         match ended {
             Some(Ok(connected)) => return Ok(connected),
+            // This address may be the only one that works, so a timeout of the others would prove nothing.
+            Some(Err(failure)) if lacks_descriptors(&failure) => return Err(failure),
             Some(Err(failure)) => worst = Some(telling(worst, failure)),
             None => {}
         }

@@ -44,7 +44,7 @@ impl Failure {
 
 /// No descriptors left in this process; in the whole system. The numbers are those of Linux, the
 /// BSDs and macOS.
-const EMFILE: i32 = 24;
+pub(super) const EMFILE: i32 = 24;
 const ENFILE: i32 = 23;
 /// No memory left for a socket's data: Linux; the BSDs and macOS.
 const ENOBUFS: [i32; 2] = [105, 55];

@@ -64,6 +64,7 @@ mod redis;
 pub mod references;
 mod request;
 mod resolve;
+mod sockets;
 mod sql;
 mod ssh;
 mod status_hint;

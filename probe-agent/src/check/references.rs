@@ -22,8 +22,9 @@ use vigilmon_common::schedule::CheckSpec;
 use vigilmon_runtime::clock::{Stopwatch, by_timers};
 use vigilmon_runtime::settings::Given;
 
+use super::Checker;
+use super::failure::{self, SystemRoutes};
 use super::trace::Phase;
-use super::{Checker, connect};
 use crate::probe::{Checked, Probe};
 
 /// A test connects to all of them at once.
@@ -303,9 +304,10 @@ impl WithReferences {
 }
 
 async fn connect_to(address: SocketAddr, deadline: Instant) -> Reply {
-    match timeout_at(deadline, connect::open(address)).await {
+    // References may use the reserved descriptors, because they matter most when all checks hang.
+    match timeout_at(deadline, tokio::net::TcpStream::connect(address)).await {
         Ok(Ok(_)) => Reply::Answered,
-        Ok(Err(failure)) => reply_of(&failure.outcome),
+        Ok(Err(error)) => reply_of(&failure::connect(&error, address, &SystemRoutes).outcome),
         Err(_) => Reply::Silent,
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use tokio::io::Interest;
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 use vigilmon_common::duration;
@@ -62,7 +63,7 @@ pub(super) async fn connected_socket(server: SocketAddr) -> io::Result<UdpSocket
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     };
-    let socket = UdpSocket::bind((any, 0)).await?;
+    let socket = super::sockets::bind_udp((any, 0).into()).await?;
     socket.connect(server).await?;
     Ok(socket)
 }
@@ -85,6 +86,8 @@ async fn first_reply(
 }
 
 async fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
+    // A check that waits needs no buffer.
+    socket.ready(Interest::READABLE | Interest::ERROR).await?;
     let mut datagram = vec![0; DATAGRAM_MAX];
     let length = socket.recv(&mut datagram).await?;
     datagram.truncate(length);

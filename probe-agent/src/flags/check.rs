@@ -10,6 +10,7 @@ use vigilmon_common::name::{InvalidName, Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::reject_token;
 use vigilmon_common::schedule::Limits;
+use vigilmon_runtime::capacity::{self, CHECKS_MAX};
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy, tls};
@@ -18,8 +19,6 @@ use super::{Flags, Plan, Surroundings, token};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
-/// Most checks at once that may be asked for: each holds a socket.
-const CHECKS_MAX: u32 = 65_536;
 /// What is logged by default.
 const FILTER_DEFAULT: &str = "info";
 
@@ -220,7 +219,7 @@ fn check_ca(given: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
 }
 
 fn check_checks(given: Option<Given<String>>, problems: &mut Problems) -> Limits {
-    let default = Limits::default();
+    let default = capacity::standalone();
     let Some(Given { value, place }) = given else {
         return default;
     };

@@ -1,4 +1,4 @@
-use vigilmon_common::schedule::Limits;
+use vigilmon_runtime::capacity;
 
 use super::*;
 
@@ -28,7 +28,7 @@ fn the_least_that_an_agent_needs_is_a_coordinator_a_region_and_a_token() {
     assert_eq!(plan.options.name.as_str(), "probe-7");
     assert_eq!(plan.options.region.as_str(), "eu-west");
     assert_eq!(plan.options.token.expose(), "vta_0123");
-    assert_eq!(plan.options.limits, Limits::default());
+    assert_eq!(plan.options.limits, capacity::standalone());
     assert!(plan.options.addresses.allowed().is_empty());
 }
 

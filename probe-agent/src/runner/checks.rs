@@ -160,6 +160,7 @@ impl<P: Probe> Runner<P> {
             .saturating_sub(underway.told.monotonic);
         underway.run.lateness += waited;
         let took = made.checked.took.unwrap_or(made.took);
+        underway.ticket.record(&made.checked.outcome);
         // After the probe, so that a blind agent's timeout is already inconclusive.
         let checked = match underway.run.check.invert {
             true => made.checked.inverted(),

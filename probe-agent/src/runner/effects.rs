@@ -78,13 +78,15 @@ impl<P: Probe> Runner<P> {
     fn send(&mut self, mut message: AgentMessage) {
         if let AgentMessage::Pulse(pulse) = &mut message {
             let load = self.scheduler.take_load();
+            let mut faults = self.probe.faults();
+            faults.extend(self.scheduler.overload(self.clock.now()));
             pulse.health = Health {
                 running: load.running,
                 waiting: load.waiting,
                 started: load.started,
                 skipped: load.skipped,
                 lateness_max: load.lateness_max,
-                faults: self.probe.faults(),
+                faults,
                 clock: Some(ClockReport {
                     system_time: self.clock.system_time(),
                     lead_millis: self.clock_lead_millis,
@@ -116,7 +118,9 @@ impl<P: Probe> Runner<P> {
         let mut upserts = Vec::with_capacity(change.upserts.len());
         let mut removes = change.removes;
         for upsert in change.upserts {
-            match denied(&upsert.assignment, &self.addresses) {
+            // Beyond that, the coordinator learns of the denied address from each check's result.
+            let can_be_listed = rejects.len() < self.session.room_for_rejects();
+            match denied(&upsert.assignment, &self.addresses).filter(|_| can_be_listed) {
                 None => upserts.push(upsert.assignment),
                 Some(reject) => {
                     warn!(monitor = %reject.monitor, reason = reject.text, "monitor rejected");

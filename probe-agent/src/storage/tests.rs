@@ -36,6 +36,7 @@ fn assignment(last_contact: i64) -> SavedAssignment {
     let url = "https://api.example.org/?key=hunter2".parse().unwrap();
     SavedAssignment {
         monitors: vec![Assignment {
+            project: 0,
             monitor: MONITOR,
             meaning: Meaning(2),
             spec_hash: 3,

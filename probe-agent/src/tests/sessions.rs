@@ -65,6 +65,7 @@ fn check(url: &str) -> Arc<CheckSpec> {
 
 fn monitor(n: u8, url: &str) -> Assignment {
     Assignment {
+        project: 0,
         monitor: MonitorId::from_bytes([n; 16]),
         meaning: Meaning(u64::from(n)),
         spec_hash: u64::from(n),

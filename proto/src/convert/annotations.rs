@@ -41,6 +41,7 @@ impl v1::MonitorSpec {
     #[must_use]
     pub fn with_explicit_defaults(mut self) -> Self {
         self.invert.get_or_insert_default();
+        self.down_after.get_or_insert_default();
         newer::clear_unset(&mut self, &|_| true);
         self.with_explicit_annotations()
     }

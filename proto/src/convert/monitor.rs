@@ -3,7 +3,7 @@
 //! `common` alone judges a draft. Here only what has no form in one is refused: a broken duration,
 //! an unknown enum, an update mask that names no field, a `…` that stands for nothing.
 
-use vigilmon_common::decide::{RegionView, Status, View, all_advice, detection_time};
+use vigilmon_common::decide::{RegionView, Status, View, current_advice, detection_time};
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Standing;
 use vigilmon_common::monitor::draft::{MonitorDraft, default_timeout};
@@ -59,6 +59,8 @@ pub fn draft_over(
         failures: wire.failures,
         successes: wire.successes,
         regional_after: optional_span("regional_after", wire.regional_after.as_ref(), problems),
+        down_after: optional_span("down_after", wire.down_after.as_ref(), problems)
+            .or(stored.map(|stored| stored.down_after)),
         severity: severity_from_wire("severity", wire.severity, problems),
         labels: labels(&wire.labels),
         notify: list(&wire.notify),
@@ -94,6 +96,9 @@ pub fn edited_noting(
     let mut draft = draft_over(&name, &spec, Some(stored), problems);
     if mask.iter().any(|path| path == "spec.invert") {
         draft.invert = spec.invert;
+    }
+    if spec.down_after.is_none() && mask.iter().any(|path| path == "spec.down_after") {
+        draft.down_after = None;
     }
     draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
     draft.depends_on = dependencies::updated(draft.depends_on, &stored.depends_on, mask);
@@ -177,7 +182,7 @@ pub fn monitor_to_wire(
         create_time: Some(timestamp(monitor.created_at)),
         update_time: Some(timestamp(monitor.updated_at)),
         state: view.map(|view| state_to_wire(monitor.id, &monitor.spec, view)),
-        advice: all_advice(&monitor.spec),
+        advice: current_advice(&monitor.spec, view),
         told_within: view
             .and_then(|view| detection_time(&monitor.spec, view))
             .map(duration),
@@ -201,6 +206,7 @@ fn spec_to_wire(
         failures: Some(spec.failures.get().into()),
         successes: Some(spec.successes.get().into()),
         regional_after: Some(duration(spec.regional_after)),
+        down_after: Some(duration(spec.down_after)),
         severity: v1::Severity::from(spec.severity).into(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: names_of(&spec.notify, channel_name),
@@ -230,12 +236,14 @@ pub fn state_to_wire(monitor: MonitorId, spec: &MonitorSpec, view: &View) -> v1:
         certificate_expire_time: view.certificate_expires_at.map(timestamp),
         certificate_name: view.certificate_name.clone(),
         domain_expire_time: view.domain_expires_at.map(timestamp),
+        alert_time: view.down_at.map(timestamp),
         last_check_time: view.last_checked_at.map(timestamp),
     }
 }
 
 fn region_to_wire(view: &RegionView) -> v1::RegionState {
     v1::RegionState {
+        declined: view.declines,
         region: view.region.to_string(),
         standing: v1::Standing::from(view.standing).into(),
         age: view.age.map(duration),

@@ -4,7 +4,7 @@ use vigilmon_common::duration as text;
 use vigilmon_common::monitor::draft::REGIONAL_AFTER_DEFAULT;
 use vigilmon_common::monitor::{Known, MonitorSpec};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::simulation::{POLICY_KEYS, PolicyOutcome, Report, SimulatedIncident};
+use vigilmon_common::simulation::{PolicyOutcome, Report, SIMULATED_KEYS, SimulatedIncident};
 
 use super::monitor::edited_noting;
 use super::{duration, span, timestamp};
@@ -15,7 +15,8 @@ impl v1::SimulatePolicyRequest {
     /// is unset in `spec` gets its default.
     #[must_use]
     pub fn proposing(spec: &v1::MonitorSpec, is_given: impl Fn(&str) -> bool) -> Self {
-        let [quorum, failures, successes, regional_after] = POLICY_KEYS.map(is_given);
+        let [quorum, failures, successes, regional_after, down_after] =
+            SIMULATED_KEYS.map(is_given);
         let delay = spec
             .regional_after
             .unwrap_or(duration(REGIONAL_AFTER_DEFAULT));
@@ -24,6 +25,7 @@ impl v1::SimulatePolicyRequest {
             failures: failures.then_some(spec.failures.unwrap_or(1)),
             successes: successes.then_some(spec.successes.unwrap_or(1)),
             regional_after: regional_after.then_some(delay),
+            down_after: down_after.then_some(spec.down_after.unwrap_or_default()),
             ..Self::default()
         }
     }
@@ -38,8 +40,9 @@ impl v1::SimulatePolicyRequest {
             self.failures.is_some(),
             self.successes.is_some(),
             self.regional_after.is_some(),
+            self.down_after.is_some(),
         ];
-        let given = POLICY_KEYS
+        let given = SIMULATED_KEYS
             .iter()
             .zip(is_given)
             .filter(|(_, is_given)| *is_given);
@@ -53,6 +56,7 @@ impl v1::SimulatePolicyRequest {
                 failures: self.failures,
                 successes: self.successes,
                 regional_after: self.regional_after,
+                down_after: self.down_after,
                 ..Default::default()
             }),
             ..Default::default()
@@ -78,8 +82,18 @@ impl v1::PolicyOutcome {
             Some(delay) => format!("regional after {}", text::format(delay)),
             None => "no regional incidents".to_owned(),
         };
+        let down_after = self
+            .down_after
+            .as_ref()
+            .and_then(span)
+            .filter(|it| !it.is_zero());
+        let down_after = down_after
+            .map(|it| format!(", down after {}", text::format(it)))
+            .unwrap_or_default();
         let (quorum, failures, successes) = (&self.quorum, self.failures, self.successes);
-        format!("quorum {quorum}, failures {failures}, successes {successes}, {regional}")
+        format!(
+            "quorum {quorum}, failures {failures}, successes {successes}, {regional}{down_after}"
+        )
     }
 
     /// Up to `limit` of the latest incidents, oldest first.
@@ -127,6 +141,7 @@ fn outcome_to_wire(outcome: &PolicyOutcome) -> v1::PolicyOutcome {
         failures: outcome.failures.get().into(),
         successes: outcome.successes.get().into(),
         regional_after: Some(duration(outcome.regional_after)),
+        down_after: Some(duration(outcome.down_after)),
     }
 }
 

@@ -50,7 +50,11 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
             "Regions that must agree that the target is down: majority, any, all or a number")
             .default(|_| "majority")
             .flag("--quorum <RULE>"),
-        key("failures", Count(spec!(failures)), "Consecutive failures before a region votes down")
+        key("down_after", Duration(spec!(down_after)), "How long an outage must last before an incident opens, up to 24h")
+            .default(|_| "0s")
+            .flag("--down-after <DURATION>"),
+        key("failures", Count(spec!(failures)),
+            "Consecutive failures before a region votes down; these checks are 1s apart, whatever the interval")
             .default(|_| "1")
             .flag("--failures <N>"),
         key("successes", Count(spec!(successes)), "Consecutive successes before a region votes up again")

@@ -12,7 +12,7 @@ use vigilmon_common::session::messages::{CheckNow, Target};
 
 use super::{LAG, Record};
 use crate::simulation::Sim;
-use crate::world::millis;
+use crate::world::secs;
 
 impl Record {
     pub(crate) fn connected(&mut self, sim: &Sim, number: usize, id: AgentId, session: SessionId) {
@@ -44,10 +44,9 @@ impl Record {
         }
     }
 
-    /// Ten runs at once and two a second; a longer request takes a full budget. The checks of ancestors and dependents
-    /// are exempt.
+    /// A host's budget is ten checks and two per second, and a longer request takes all of it. Each of its monitors adds
+    /// four requests, and one per interval or minute. The checks of ancestors and dependents are exempt.
     pub(crate) fn asked(&mut self, sim: &Sim, agent: usize, ask: &CheckNow) {
-        const RUN: Duration = millis(500);
         let Target::Monitor { monitor, .. } = ask.what else {
             return;
         };
@@ -59,13 +58,54 @@ impl Record {
         if sim.world.graph.has_edge_at(monitor) {
             return;
         }
-        let full_at = self.agents[agent]
-            .budget_full_at
-            .entry(sim.world.host(monitor))
-            .or_default();
-        *full_at = now.max(*full_at) + RUN * ask.count;
+        let host = sim.world.host(monitor);
+        if self.is_renewal(now, agent, monitor) {
+            self.spend(
+                sim,
+                agent,
+                (host, true),
+                ask.count,
+                (ask.count.max(10), 2.0),
+            );
+        }
+        let (mut burst, mut per_second) = (ask.count.max(10), 2.0);
+        for other in self.monitors.iter().skip(host).step_by(sim.world.hosts) {
+            let checks = other.spec.failures.max(other.spec.successes).get();
+            burst += 4 * u32::from(checks);
+            per_second += f64::from(checks) / other.spec.interval.min(secs(60)).as_secs_f64();
+        }
+        self.spend(sim, agent, (host, false), ask.count, (burst, per_second));
+    }
+
+    /// Whether only a reconnection can have caused a request. Those may use the host's budget alone.
+    fn is_renewal(&self, now: Duration, agent: usize, monitor: usize) -> bool {
+        let monitor = &self.monitors[monitor];
+        let has_timer = monitor.spec.interval > secs(60) || !monitor.spec.down_after.is_zero();
+        let mut handed_over = monitor
+            .checks
+            .iter()
+            .flatten()
+            .filter_map(|it| it.handed_at);
+        monitor.open.is_some()
+            && !has_timer
+            && now < self.agents[agent].connected_at + secs(1)
+            && handed_over.all(|at| at + LAG < now)
+    }
+
+    fn spend(
+        &mut self,
+        sim: &Sim,
+        agent: usize,
+        budget: (usize, bool),
+        checks: u32,
+        (burst, per_second): (u32, f64),
+    ) {
+        let now = sim.now();
+        let (used, at) = self.agents[agent].budget_used.entry(budget).or_default();
+        *used = (*used - (now - *at).as_secs_f64() * per_second).max(0.0) + f64::from(checks);
+        *at = now;
         sim.require(
-            *full_at <= now + RUN * ask.count.max(10) + LAG,
+            *used <= f64::from(burst) + LAG.as_secs_f64() * per_second,
             "re-checks stay within their budget",
             agent,
         );
@@ -100,10 +140,10 @@ impl Load {
             .collect();
     }
 
-    pub(crate) fn started(&mut self, sim: &Sim, run: &DueRun, others_on_host: usize) {
+    pub(crate) fn started(&mut self, sim: &Sim, run: &DueRun, overlapping: usize) {
         sim.require(
-            others_on_host < 10,
-            "a host gets ten checks at once at most",
+            overlapping < 6,
+            "a monitor has at most two scheduled and four requested checks at a time",
             run.monitor,
         );
         let Run::Slot(slot) = run.run else { return };

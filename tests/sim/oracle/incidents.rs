@@ -162,7 +162,11 @@ impl Record {
         if now < monitor.edited_at + LAG {
             return;
         }
-        let (spec, needed) = (&monitor.spec, required(&monitor.spec));
+        let spec = &sim.world.for_quorum(&monitor.spec, |region| {
+            let mut agents = sim.world.agents_in(region).map(|agent| &self.agents[agent]);
+            agents.any(|agent| agent.lost_at.is_none_or(|at| now < at + secs(1)))
+        });
+        let needed = required(spec);
         let require = |holds, promise| sim.require(holds, promise, &spec.name);
         let named = incident
             .named
@@ -180,6 +184,11 @@ impl Record {
                     votes.confirmed_down() >= needed,
                     "a global incident needs a quorum of confirmed, fresh, live Down votes",
                 );
+                require(
+                    votes.failed_before(spec.down_after) >= needed
+                        || monitor.edited_at > Duration::ZERO,
+                    "a global incident waits for `down_after`",
+                );
                 let shown = transition
                     .evidence
                     .iter()
@@ -195,14 +204,13 @@ impl Record {
             (Opened, _) => {
                 sim.count("regional incidents");
                 let lasts = |region| {
-                    votes
-                        .down_votes(region)
-                        .iter()
-                        .any(|vote| self.ages_unknown || vote.lasts >= spec.regional_after)
+                    votes.down_votes(region).iter().any(|vote| {
+                        self.ages_unknown || vote.lasts >= spec.regional_after.max(spec.down_after)
+                    })
                 };
                 let is_due = named.any(|region| lasts(region) && !votes.is_quarantined(region));
                 require(
-                    is_due && needed > 1 && !spec.regional_after.is_zero(),
+                    is_due && required(&monitor.spec) > 1 && !spec.regional_after.is_zero(),
                     "a regional incident needs a trusted region that has failed for long",
                 );
                 require(
@@ -287,7 +295,9 @@ impl Record {
                 .into_iter()
                 .filter_map(|region| votes.last_voted_down(region));
             let since = down
-                .filter(|_| incident.resolution == Some(Recovered))
+                .filter(|_| {
+                    incident.resolution == Some(Recovered) && monitor.spec.down_after.is_zero()
+                })
                 .fold(*last, Duration::max);
             require(
                 now >= since + hold,
@@ -399,6 +409,7 @@ impl Record {
             let spec = &monitor.spec;
             for outage in &world.faults {
                 let due = outage.at
+                    + spec.down_after
                     + spec.interval * (u32::from(spec.failures.get()) + 1)
                     + (spec.timeout + secs(4)) * (u32::from(spec.failures.get()) + 1);
                 let touches =
@@ -414,7 +425,9 @@ impl Record {
                         }
                         kind => kind == Kind::Blind { region } && touches(fault.at, fault.until),
                     };
-                    !self.regions[region].was_quarantined && !world.faults.iter().any(disturbs)
+                    !self.regions[region].was_quarantined
+                        && !world.declines(region, spec.kind.host())
+                        && !world.faults.iter().any(disturbs)
                 };
                 if matches!(outage.kind, Kind::Outage { host, region: None, .. } if host == world.host(number))
                     && due < outage.until

@@ -94,8 +94,8 @@ pub(crate) struct AgentRecord {
     session: Option<SessionId>,
     connected_at: Duration,
     pub(crate) lost_at: Option<Duration>,
-    /// For each host, when the budget of re-checks is full again.
-    budget_full_at: BTreeMap<usize, Duration>,
+    /// How much of a confirmation budget was in use, and when, by host and by whether only renewals count.
+    budget_used: BTreeMap<(usize, bool), (f64, Duration)>,
 }
 
 #[derive(Clone, Default)]
@@ -166,7 +166,7 @@ impl Record {
             agent.session = None;
             agent.connected_at = sim.now();
             agent.lost_at = Some(sim.now());
-            agent.budget_full_at.clear();
+            agent.budget_used.clear();
         }
     }
 

@@ -18,6 +18,7 @@ pub(crate) enum Saw {
     Up,
     Down,
     Blind,
+    Denied,
     Nothing,
 }
 
@@ -31,7 +32,7 @@ pub(crate) struct Check {
     /// The latest start that the coordinator may take it to have, after a delay that it cannot see.
     dated: Duration,
     /// When the engine got it as a live result.
-    handed_at: Option<Duration>,
+    pub(super) handed_at: Option<Duration>,
     is_summarised: bool,
     /// It was decided on, and no newer one had overtaken it.
     is_counted: bool,
@@ -317,6 +318,7 @@ impl Votes<'_> {
         let mut regions = self.sim.world.regions_of(self.spec);
         let trusted = regions
             .iter()
+            .filter(|&&region| !self.sim.world.declines(region, self.spec.kind.host()))
             .filter(|&&region| self.record.regions[region].quarantined_at.is_none());
         if trusted.count() >= required(self.spec) {
             regions.retain(|&region| !self.is_quarantined(region));
@@ -360,6 +362,18 @@ impl Votes<'_> {
                 .any(|vote| vote.lasts >= secs(1) || others().any(|other| together(vote, other)))
         };
         (0..votes.len()).filter(is_confirmed).count()
+    }
+
+    /// The regions that had failed at least once by this long ago.
+    pub(super) fn failed_before(&self, ago: Duration) -> usize {
+        let failed = |agent| {
+            let mut checks = self.saw(agent, Saw::Down);
+            self.record.ages_unknown || checks.any(|check| check.started + ago <= self.now + LAG)
+        };
+        let regions = 0..self.sim.world.regions.len();
+        regions
+            .filter(|&region| self.agents_in(region).any(failed))
+            .count()
     }
 
     /// Whether a region votes Down, and another saw it up after that had begun.

@@ -90,7 +90,7 @@ fn check_proof(state: &MonitorState, before: Option<&Incident>, after: &Incident
     let quorum = state.rules.quorum;
     if let Some(evidence) = evidence {
         assert!(!evidence.rule.is_empty() && !evidence.otherwise.is_empty());
-        assert_eq!(usize::from(quorum.assigned()), evidence.regions.len());
+        assert_eq!(state.regions.len(), evidence.regions.len());
         let confirmed = evidence.regions.iter().filter(|r| r.confirmed).count();
         let opens = matches!(last.kind, TransitionKind::Opened | TransitionKind::Widened);
         if opens && after.scope == Scope::Global {

@@ -212,3 +212,46 @@ fn by_force_it_stays_closed_although_nobody_was_heard_then() {
     world.all(&down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
+
+#[test]
+fn a_manual_check_triggers_checks_only_where_it_disagrees() {
+    use crate::outcome::OutcomeKind::{Degraded, Down, Inconclusive, Up};
+    let mut world = World::global();
+    let cases = [
+        (0, Down, None),
+        (0, Up, Some(1)),
+        (2, Up, None),
+        (2, Down, Some(1)),
+        (2, Degraded, Some(2)),
+        (2, Inconclusive, None),
+    ];
+    for (r, seen, count) in cases {
+        world.effects = world.state.reconcile(&region(r), seen, world.now);
+        assert_eq!(
+            world.asked(),
+            Vec::from_iter(count.map(|count| (r, 0, count)))
+        );
+    }
+}
+
+#[test]
+fn a_forced_resolution_survives_a_restart_and_still_looks_for_the_recovery() {
+    let mut world = World::global();
+    world.save(|it| it.spec.interval = secs(86_400));
+    world
+        .on(Input::Action(
+            String::new(),
+            ActionKind::Resolve { force: true },
+        ))
+        .unwrap();
+    world.pass(secs(1));
+    world.restart();
+    for (r, outcome) in [(0, down()), (2, Outcome::Up), (1, down())] {
+        world.set_status(r, AgentStatus::Connected);
+        world.hear(r, &outcome);
+        assert_ne!(world.status(), Status::Up);
+    }
+    world.effects.clear();
+    world.pass(secs(60));
+    assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1)]);
+}

@@ -19,6 +19,7 @@ use crate::vote::SummaryEntry;
 mod clock;
 mod confirmation;
 mod current;
+mod declined;
 mod edits;
 mod endings;
 mod enumeration;
@@ -30,6 +31,7 @@ mod invariants;
 mod manual;
 mod opening;
 mod pairs;
+mod pending;
 mod properties;
 mod readings;
 mod rounds;
@@ -104,6 +106,7 @@ fn monitor(regions: usize) -> Monitor {
             failures: one,
             successes: one,
             regional_after: secs(300),
+            down_after: Duration::ZERO,
             severity: Severity::Critical,
             labels: std::collections::BTreeMap::new(),
             notify: Vec::new(),

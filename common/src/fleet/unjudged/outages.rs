@@ -1,5 +1,5 @@
 //! Outages below the quorum: a monitor is down in every region that reports, but too many of its
-//! regions have no agent for it to open an incident of its own.
+//! regions have no agent, or decline it, for it to open an incident of its own.
 //!
 //! Such monitors are reported in groups. Each group is a separate `region_lost` system incident,
 //! because an update to an existing incident pages nobody on services that deduplicate by incident.
@@ -132,6 +132,7 @@ impl Outages {
         let awaits_votes = now < self.started + WARM_UP && failing + missing < view.regions.len();
         match (view.status, failing, passing) {
             (Status::Paused, ..) => Condition::Paused,
+            _ if view.down_at.is_some() => Condition::Undetermined,
             (Status::Up | Status::Degraded, _, 1..) | (Status::Unknown, 0, 1..) => {
                 Condition::Recovered
             }
@@ -158,6 +159,15 @@ impl Outages {
             self.conditions.insert(name, (condition, since));
         }
         settled
+    }
+
+    /// Whether the latest review found that this monitor's outage is ending.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_ending(&self, name: &str) -> bool {
+        self.conditions
+            .get(name)
+            .is_some_and(|(condition, _)| condition.end().is_some())
     }
 
     /// Returns whether new outages may be reported now, and starts the next group if so.
@@ -214,8 +224,14 @@ pub fn cause(
         .collect();
     let names = || monitors.iter().map(|(name, _)| *name);
     let verb = if monitors.len() == 1 { "is" } else { "are" };
+    let is_declined = views().any(|view| view.eligible_regions() < view.regions.len());
+    let lack = if is_declined {
+        "no agent can run the check"
+    } else {
+        "no agent"
+    };
     let summary = format!(
-        "{} {verb} down in every reporting region (no quorum: no agent in {})",
+        "{} {verb} down in every reporting region (no quorum: {lack} in {})",
         abbreviated(names()),
         abbreviated(missing),
     );
@@ -255,8 +271,8 @@ fn missing_regions<'a>(
 ) -> impl Iterator<Item = &'a Region> {
     let silent = view.regions.iter().filter(|r| !super::has_vote(r));
     silent
+        .filter(|r| r.declines || !with_agents.contains(&r.region))
         .map(|r| &r.region)
-        .filter(|region| !with_agents.contains(*region))
 }
 
 #[cfg(test)]

@@ -180,7 +180,9 @@ impl HeartbeatState {
             return Time::FAR_FUTURE;
         };
         match self.late_from() {
-            Some(from) if self.status != HeartbeatStatus::Late => alarm.min(from),
+            Some(from) if !matches!(self.status, HeartbeatStatus::Late | HeartbeatStatus::Down) => {
+                alarm.min(from)
+            }
             _ => alarm,
         }
     }

@@ -72,7 +72,7 @@ impl HeartbeatState {
         state.durable.since.get_or_insert(heartbeat.created_at);
         state.expect();
         let (status, since) = state.standing(now);
-        let was_said = state.durable.muted || state.durable.since == Some(since);
+        let was_said = state.durable.since == Some(since);
         // Late is what a tick finds, after the pings that were stored since.
         let is_news = status == HeartbeatStatus::Late && !was_said;
         state.status = if is_news {
@@ -226,14 +226,21 @@ impl HeartbeatState {
         if let Some(incident) = &durable.incidents.open {
             return (HeartbeatStatus::Down, incident.started_at);
         }
-        if durable.muted {
-            return (HeartbeatStatus::Late, now);
+        if durable.muted || self.has_dismissed_failure() {
+            return (HeartbeatStatus::Down, now);
         }
         match self.late_from() {
             Some(from) if now > from => (HeartbeatStatus::Late, from),
             _ if self.is_new() => (HeartbeatStatus::New, now),
             _ => (HeartbeatStatus::Up, now),
         }
+    }
+
+    /// Whether the latest ping reported a failure whose incident has ended, other than by a pause.
+    fn has_dismissed_failure(&self) -> bool {
+        let (durable, ended_at) = (&self.durable, self.durable.incidents.last_ended_at);
+        let failure = durable.last_ping.filter(|ping| ping.signal.is_failure());
+        failure.is_some_and(|ping| ended_at > Some(ping.at) && durable.anchor <= Some(ping.at))
     }
 
     /// Whether nothing was heard since it was made or resumed. A resumed one has stood so since
@@ -255,7 +262,7 @@ impl HeartbeatState {
 
     fn set_status(&mut self, to: HeartbeatStatus, since: Time, effects: &mut Vec<Effect>) {
         if self.status == to {
-            if to == HeartbeatStatus::Late && !self.durable.muted {
+            if to == HeartbeatStatus::Late {
                 // Another ping is late by now, or its time was moved.
                 self.durable.since = Some(since);
             }

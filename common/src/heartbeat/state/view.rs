@@ -54,16 +54,16 @@ impl HeartbeatState {
         let near = |time: Time| near(time, self.tells_seconds(), now);
         match self.status {
             HeartbeatStatus::Paused => "alerts are suspended".to_owned(),
+            HeartbeatStatus::Down if durable.muted => {
+                format!("{}; resolved manually", self.silence())
+            }
             HeartbeatStatus::Down => {
                 let reason = durable
                     .incidents
                     .open
                     .as_ref()
                     .map(|open| self.current_reason(open, now).to_string());
-                reason.unwrap_or_default()
-            }
-            HeartbeatStatus::Late if durable.muted => {
-                format!("{}; resolved manually", self.silence())
+                reason.unwrap_or_else(|| "the last run failed; resolved manually".to_owned())
             }
             HeartbeatStatus::Late => {
                 let overdue = now.since(self.late_from().unwrap_or(now));

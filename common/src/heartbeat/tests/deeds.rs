@@ -59,7 +59,7 @@ fn what_is_closed_by_hand_stays_closed_until_the_next_sign_of_life() {
     resolve(&mut world, true).unwrap();
     assert_eq!(world.incidents[0].resolution, Some(Resolution::Forced));
     world.pass(hours(1000));
-    assert_eq!((world.status(), world.incidents.len()), (Late, 1));
+    assert_eq!((world.status(), world.incidents.len()), (Down, 1));
     world.restart();
     world.pass(hours(1));
     assert_eq!(world.incidents.len(), 1);

@@ -172,7 +172,14 @@ impl World {
         let open = self.incidents.iter().filter(|i| i.is_open()).count();
         assert_eq!(open, usize::from(self.state.incident().is_some()));
         let status = self.state.status_summary().status;
-        assert_eq!(open == 1, status == HeartbeatStatus::Down);
+        // A forced resolution can leave it down until the next ping.
+        let pinged_at = self.state.durable().last_ping.map(|ping| ping.at);
+        let is_dismissed = self.incidents.last().is_some_and(|it| {
+            it.resolution == Some(Resolution::Forced) && it.resolved_at >= pinged_at
+        });
+        if !is_dismissed {
+            assert_eq!(open == 1, status == HeartbeatStatus::Down);
+        }
         let view = self.state.view(self.now);
         assert_eq!(view.status, status);
         assert!(!view.reason.contains('\n'));

@@ -206,7 +206,7 @@ fn after_a_close_by_hand_one_start_counts_and_the_next_does_not() {
         .put(Input::Action(by, ActionKind::Resolve { force }))
         .unwrap();
     world.pass(hours(5));
-    assert_eq!(world.status(), Late, "resolved manually");
+    assert_eq!(world.status(), HeartbeatStatus::Down, "resolved manually");
     world.begins(Rids::Unique, 3);
     assert_eq!(world.status(), Up);
     world.pass(mins(50));

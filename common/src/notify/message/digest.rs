@@ -37,7 +37,7 @@ impl Group {
         match (kind, incident.resolution.as_deref()) {
             ("resolved", Some("recovered" | "refuted") | None) => Self::Recovered,
             ("resolved", Some(_)) => Self::Closed,
-            _ if body.event == reminders::EVENT => Self::StillDown,
+            _ if reminders::is_reminder(&body.event) => Self::StillDown,
             ("acknowledged" | "commented" | "flapping", _) if body.event == "incident.updated" => {
                 Self::Updated
             }

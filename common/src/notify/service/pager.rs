@@ -22,7 +22,7 @@ pub(super) fn actions(body: &Body) -> &'static [Action] {
     let kind = body.data.transition.as_ref().map_or("", |it| &it.kind);
     match (body.event.as_str(), kind) {
         ("test", _) => &[Action::Open, Action::Close],
-        (reminders::EVENT, _) => &[],
+        (event, _) if reminders::is_reminder(event) => &[],
         (_, "resolved") => &[Action::Close],
         ("incident.opened" | "system.opened", _) | (_, "opened") => &[Action::Open],
         // Opening an existing alert pages nobody and keeps its priority. The alert may have been

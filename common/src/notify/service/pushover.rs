@@ -102,7 +102,9 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
             body["retry"] = json!(RETRY_SECONDS);
             body["expire"] = json!(EXPIRE_SECONDS);
             body["tags"] = json!(incident.id);
-        } else if matches!(kind, "acknowledged" | "resolved") && event.event != reminders::EVENT {
+        } else if matches!(kind, "acknowledged" | "resolved")
+            && !reminders::is_reminder(&event.event)
+        {
             // Sent first, because a retry repeats all requests and only this one is idempotent.
             let tag = format!("{}.json", incident.id);
             requests.push(Request {

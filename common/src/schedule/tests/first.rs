@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::schedule::first::{AT_ONCE, HOST_SPACING, SPACING};
+use crate::schedule::first::{AT_ONCE, HOST_SPACING, LONG_INTERVAL, SPACING};
 use crate::schedule::scheduler::START_STEP;
 
 /// A site with a usual rate limit: ten requests a second, twenty at once, else 429.
@@ -147,11 +147,10 @@ proptest! {
     fn no_host_gets_a_burst_and_all_are_checked_within_one_interval(
         batches in proptest::collection::vec((1..40u16, 0..4000u64), 1..6),
         hosts in 1..6u16,
-        interval in 5..120u64,
+        interval in 5..=LONG_INTERVAL.as_secs(),
     ) {
         let interval = secs(interval);
         let mut world = World::new(Limits::default());
-        // No check waits for the host's concurrency limit.
         world.lasts = millis(1);
         let host = |n: u16| format!("h{}.example.org", n % hosts);
         let (mut known, mut added) = (0, Vec::new());
@@ -180,6 +179,22 @@ proptest! {
         for host in 0..hosts {
             prop_assert!(are_paced(&times(Some(host)), HOST_SPACING));
         }
+    }
+
+    #[test]
+    fn monitors_with_long_intervals_are_checked_evenly_within_a_minute(
+        count in 1..500u16,
+        interval in 61..=86_400u64,
+    ) {
+        let mut world = World::new(Limits::default());
+        let batch = (0..count).map(|n| on_host(n, secs(interval), "h.example.org"));
+        world.on(Input::Assign(batch.collect()));
+        world.pass(secs(51));
+        prop_assert_eq!(world.planned_slots().len(), usize::from(count));
+        let first = beside_slots(&world, secs(interval));
+        prop_assert!(first.len() <= usize::from(count));
+        let per_second = usize::from(count.div_ceil(50)) + AT_ONCE as usize + 1;
+        prop_assert!(first.windows(per_second + 1).all(|it| it[per_second].at - it[0].at >= secs(1)));
     }
 
     #[test]

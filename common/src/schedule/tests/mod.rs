@@ -5,6 +5,7 @@ mod asked;
 mod clocks;
 mod first;
 mod load;
+mod outages;
 mod planned;
 mod properties;
 
@@ -16,8 +17,11 @@ use super::*;
 use crate::id::MonitorId;
 use crate::identity::{self, Place};
 use crate::monitor::{HttpSpec, Kind, Meaning};
+use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::result::Run;
 use crate::time::Time;
+
+pub(super) const HANG: Duration = secs(10);
 
 pub(super) const fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
@@ -50,6 +54,7 @@ pub(super) fn assignment(n: u16, interval: Duration) -> Assignment {
 
 pub(super) fn on_host(n: u16, interval: Duration, host: &str) -> Assignment {
     Assignment {
+        project: 0,
         monitor: id(n),
         meaning: Meaning(1),
         spec_hash: 0,
@@ -79,6 +84,8 @@ pub(super) struct World {
     pub(super) now: Now,
     /// How long every check lasts.
     pub(super) lasts: Duration,
+    /// The monitors with a lower number instead fail after [`HANG`].
+    pub(super) hanging_below: u16,
     pub(super) starts: Vec<Started>,
     pub(super) overloaded: Vec<DueRun>,
     pub(super) missed: Vec<(MonitorId, Time, Time, u64)>,
@@ -99,6 +106,7 @@ impl World {
                 monotonic: secs(100),
             },
             lasts: millis(50),
+            hanging_below: 0,
             starts: Vec::new(),
             overloaded: Vec::new(),
             missed: Vec::new(),
@@ -128,12 +136,17 @@ impl World {
         }
     }
 
-    fn start(&mut self, run: &DueRun, ticket: Ticket) {
+    fn start(&mut self, run: &DueRun, mut ticket: Ticket) {
         if let Run::Slot(slot) = run.run {
             assert!(slot <= self.now.wall, "slot {slot} lies in the future");
         }
         self.counter += 1;
-        let end = (self.now.monotonic + self.lasts, self.counter);
+        let (outcome, lasts) = match run.monitor < id(self.hanging_below) {
+            true => (Outcome::Down(Reason::new(ReasonCode::Timeout, "")), HANG),
+            false => (Outcome::Up, self.lasts),
+        };
+        ticket.record(&outcome);
+        let end = (self.now.monotonic + lasts, self.counter);
         self.running.insert(end, (ticket, run.monitor));
         self.peak = self.peak.max(self.running.len());
         let of_monitor = self.running.values().filter(|(_, m)| *m == run.monitor);

@@ -156,6 +156,13 @@ impl AgentEnd {
         }
     }
 
+    /// How many more rejected monitors an acknowledgment can list.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn room_for_rejects(&self) -> usize {
+        self.held.room_for_rejects()
+    }
+
     pub(super) fn acknowledge(&self, applied: Position, out: &mut Vec<Effect>) {
         let rejects = self.held.rejects();
         self.send(AgentMessage::AssignmentAck { applied, rejects }, out);

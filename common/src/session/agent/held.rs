@@ -128,6 +128,10 @@ impl Held {
         self.rejected.values().take(REJECTS_MAX).cloned().collect()
     }
 
+    pub(super) fn room_for_rejects(&self) -> usize {
+        REJECTS_MAX.saturating_sub(self.rejected.len())
+    }
+
     /// A change is in force, but for these.
     pub(super) fn rejected(&mut self, rejects: Vec<Reject>) {
         let held = rejects

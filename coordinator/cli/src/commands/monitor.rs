@@ -30,7 +30,8 @@ const RESULTS_SHOWN: u32 = 50;
 /// Most results of one call.
 const RESULTS_MAX: i64 = 10_000;
 /// Flags that `monitor check` accepts, but that have no effect on a single check.
-const SAVED_ONLY: [&str; 7] = [
+const SAVED_ONLY: [&str; 8] = [
+    "down-after",
     "failures",
     "successes",
     "regional-after",

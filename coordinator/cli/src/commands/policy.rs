@@ -62,7 +62,7 @@ pub(crate) async fn run(
             print(&report);
             if args.policy.is_empty() {
                 let hint = "To compare a different policy, specify --quorum, --failures, \
-                            --successes or --regional-after.";
+                            --successes, --down-after or --regional-after.";
                 output::lines(&format::wrapped("Hint: ", hint));
             }
         }
@@ -147,6 +147,7 @@ fn outcome_json(outcome: &v1::PolicyOutcome) -> Value {
         "quorum": outcome.quorum,
         "failures": outcome.failures,
         "successes": outcome.successes,
+        "down_after_seconds": seconds(outcome.down_after.as_ref()),
         "regional_after_seconds": seconds(outcome.regional_after.as_ref()),
     })
 }

@@ -189,6 +189,7 @@ async fn serve(
         waits_for: regions.iter().map(agent_of).collect(),
         demo,
     };
+    let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
     let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
     if let Some(context) = coordinator.standing_by(&stop).await {
         // Now: at a take-over it would undo what was edited meanwhile.
@@ -205,7 +206,10 @@ async fn serve(
     let Some(app) = coordinator.once_leading(&stop).await? else {
         return Ok(None);
     };
-    let started = start_agents(&app, &regions, &addresses, references, &clock, &agents).await?;
+    let started = start_agents(
+        &app, &regions, &addresses, references, limits, &clock, &agents,
+    )
+    .await?;
     if let Some(demo) = &app.demo
         && let Some(job) = Box::pin(demo::prepare(&app, demo)).await?
     {
@@ -257,6 +261,7 @@ async fn start_agents(
     regions: &[Region],
     addresses: &AddressPolicy,
     references: &[HostPort],
+    limits: Limits,
     clock: &SharedClock,
     tasks: &Supervisor,
 ) -> anyhow::Result<Vec<Agent>> {
@@ -271,7 +276,7 @@ async fn start_agents(
             token: Secret::new(tokens.get(region.as_str()).cloned().unwrap_or_default()),
             ca: Some(app.ca.clone().into_bytes()),
             addresses: addresses.clone(),
-            limits: Limits::default(),
+            limits,
             references: references.to_vec(),
         };
         agents.push(Agent::start(options, SharedClock::clone(clock), tasks)?);

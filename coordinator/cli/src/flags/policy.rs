@@ -1,7 +1,7 @@
 //! The flags of `monitor edit` that make up an alerting policy.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use vigilmon_common::simulation::POLICY_KEYS;
+use vigilmon_common::simulation::SIMULATED_KEYS;
 use vigilmon_proto::v1;
 
 use super::{EmptyText, Flags, flags, setting_arg};
@@ -29,7 +29,8 @@ impl PolicyFlags {
 
 impl Args for PolicyFlags {
     fn augment_args(command: Command) -> Command {
-        let policy = flags::<v1::MonitorSpec>().filter(|(key, _)| POLICY_KEYS.contains(&key.name));
+        let policy =
+            flags::<v1::MonitorSpec>().filter(|(key, _)| SIMULATED_KEYS.contains(&key.name));
         command.args(policy.map(|(key, flag)| setting_arg(key, flag, true)))
     }
 

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use vigilmon_common::duration::{format, parse};
-use vigilmon_common::monitor::draft::{INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN, TIMEOUT_MIN};
+use vigilmon_common::monitor::draft::{
+    DOWN_AFTER_MAX, INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN, TIMEOUT_MIN,
+};
 
 use super::{Document, Fields, Object};
 
@@ -12,6 +14,13 @@ const COUNT_MAX: u32 = 255;
 
 pub(super) fn apply(monitor: &mut Object) {
     clamp_durations(monitor);
+    if let Some(given) = duration(&monitor.fields, "down_after").filter(|it| *it > DOWN_AFTER_MAX) {
+        monitor.fields.set("down_after", DOWN_AFTER_MAX);
+        let (limit, given) = (format(DOWN_AFTER_MAX), format(given));
+        monitor.warn(format!(
+            "`down_after` is {limit} instead of {given}, because that is the maximum"
+        ));
+    }
     for key in ["failures", "successes"] {
         if let Some(warning) = clamp_count(&mut monitor.fields, key, 1, COUNT_MAX) {
             monitor.warn(warning);
@@ -58,7 +67,7 @@ fn clamp_durations(monitor: &mut Object) {
     ));
 }
 
-fn duration(fields: &Fields, key: &str) -> Option<Duration> {
+pub(super) fn duration(fields: &Fields, key: &str) -> Option<Duration> {
     match fields.get(key)? {
         Document::Text(text) => parse(text).ok(),
         _ => None,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::fleet::capacity::Level;
-use vigilmon_common::fleet::outdated;
+use vigilmon_common::fleet::{outdated, overload};
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Reason, ReasonCode};
@@ -234,6 +234,10 @@ fn of_agent(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding>
             "check its network and its --references; until then, targets that do not respond to \
              it are not reported as down",
         ),
+        ReasonCode::AgentOverload => warn(
+            format!("{name} is overloaded: {}", fault.text),
+            overload::REMEDY,
+        ),
         code => warn(
             format!("{name}: {code} {}", fault.text),
             "check its log; it abstains from voting until the fault clears",
@@ -259,7 +263,8 @@ fn of_agent(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding>
         let text = format!("{name} cannot check {denied}: the address is not allowed");
         found.push(warn(
             text,
-            "allow the network on the agent with --allow-net CIDR, VIGILMON_ALLOW_NET or \
+            "if the targets are in another network, remove the region from these monitors; otherwise, \
+             allow the network on the agent with --allow-net CIDR, VIGILMON_ALLOW_NET or \
              `[addresses] allow`; the value `private` covers all private networks, but not \
              loopback or link-local addresses",
         ));

@@ -1,9 +1,12 @@
 //! Findings about open incidents.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
+use vigilmon_common::decide::Status;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
+use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
@@ -11,6 +14,7 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{finding, or_ok};
+use crate::api::Operator;
 
 /// An incident that is open for longer is worth a look.
 const LONG: Duration = Duration::from_secs(24 * 3600);
@@ -38,6 +42,40 @@ pub(super) fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<F
             counted(count, "monitor")
         ),
     )
+}
+
+/// Monitors and heartbeats that are down without an incident, because it was resolved with `--force`.
+pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
+    let mut down = HashSet::new();
+    for (&id, it) in ctx.statuses().read().iter() {
+        down.extend((it.status == Status::Down).then_some(id));
+    }
+    for (&id, it) in ctx.heartbeat_statuses().read().iter() {
+        down.extend((it.status == HeartbeatStatus::Down).then_some(id));
+    }
+    for incident in ctx.incidents(true) {
+        if let Subject::Monitor(facts) = &incident.subject {
+            down.remove(&facts.id);
+        }
+    }
+    let directory = ctx.directory();
+    let mut names: Vec<_> = down
+        .into_iter()
+        .filter_map(|id| Some(directory.watched_name(id)?.to_string()))
+        .collect();
+    names.sort_unstable();
+    (!names.is_empty()).then(|| {
+        let text = format!(
+            "still down, and this outage cannot alert again because it was resolved manually: {}",
+            abbreviated(names.iter().map(String::as_str))
+        );
+        finding(
+            "incidents",
+            FindingLevel::Warn,
+            text,
+            "fix the target, or pause and resume it to alert again",
+        )
+    })
 }
 
 pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use vigilmon_common::id::{IncidentId, MonitorId, ProjectId};
+use vigilmon_common::time::Time;
 
 use super::context::EngineContext;
 
@@ -26,6 +27,21 @@ pub(super) fn has_dependents(context: &EngineContext, project: ProjectId, id: Mo
     let project = context.projects.get(project);
     let directory = project.directory.read();
     directory.dependencies().children(id).next().is_some()
+}
+
+/// Requests checks of the ancestors of a monitor with `down_after` that starts failing. An ancestor with
+/// the same setting then reaches its deadline in time to hold the monitor's notifications.
+pub(super) fn check_ancestors(
+    context: &EngineContext,
+    project: ProjectId,
+    id: MonitorId,
+    now: Time,
+) {
+    let project = context.projects.get(project);
+    let ancestors = project.directory.read().dependencies().ancestors(id);
+    for ancestor in ancestors {
+        context.ancestors.request(ancestor, now);
+    }
 }
 
 /// Publishes what a batch has changed. Call it after the hand-over, which publishes the incidents

@@ -39,8 +39,10 @@ impl Fleet {
             store(fleet.record_departures(now).await)?;
             store(fleet.remove_departed(now).await)?;
             store(fleet.review_clock_skew(now).await)?;
+            store(fleet.review_overload(now).await)?;
             fleet.log_capacity();
         }
+        self.publish_declines().await;
         store(self.review_presence(now).await)?;
         store(self.review_quarantine(now).await)?;
         store(self.review_mailings(now).await)?;

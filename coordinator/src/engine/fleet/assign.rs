@@ -1,7 +1,7 @@
 //! Who checks what: the assignments of all agents, their revisions and digests, and what changes
 //! in them when monitors or agents come and go.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use vigilmon_common::decide::AgentStatus;
@@ -34,6 +34,8 @@ struct Of {
     revoked: bool,
     /// What it can do; monitors that need more go to others.
     capabilities: Vec<String>,
+    /// The monitors of its region for which it lacks a capability.
+    unsupported: BTreeSet<MonitorId>,
     revision: u64,
     digest: AssignmentDigest,
     /// Ordered, so that the same events have the same effects.
@@ -256,12 +258,16 @@ impl Assignments {
         let mut out = Reassigned::default();
         let mut deltas: Deltas = BTreeMap::new();
         for monitor in monitors {
+            self.record_unsupported(monitor);
             let wanted = self.wanted(monitor, &by_region);
             self.deal(monitor.id, wanted, now, &mut out, &mut deltas);
         }
         for &monitor in gone {
             self.deal(monitor, BTreeMap::new(), now, &mut out, &mut deltas);
             self.checked_by.remove(&monitor);
+            for of in self.agents.values_mut() {
+                of.unsupported.remove(&monitor);
+            }
         }
         self.number(deltas, &mut out);
         out
@@ -289,6 +295,29 @@ impl Assignments {
             .collect()
     }
 
+    pub(super) fn unsupported(&self, agent: AgentId) -> impl Iterator<Item = MonitorId> {
+        self.agents
+            .get(&agent)
+            .into_iter()
+            .flat_map(|of| &of.unsupported)
+            .copied()
+    }
+
+    fn record_unsupported(&mut self, monitor: &Monitor) {
+        let spec = &monitor.spec;
+        for of in self.agents.values_mut() {
+            let region = of.region.as_ref().filter(|it| spec.regions.contains(it));
+            let missing = region.and_then(|region| {
+                let public_only = self.projects.is_public_only(monitor.project, region);
+                spec.missing_capability(public_only, &of.capabilities)
+            });
+            match missing {
+                Some(_) => of.unsupported.insert(monitor.id),
+                None => of.unsupported.remove(&monitor.id),
+            };
+        }
+    }
+
     /// Who should check a monitor, and how.
     fn wanted(
         &self,
@@ -300,23 +329,13 @@ impl Assignments {
             return wanted;
         }
         let meaning = monitor.spec.meaning();
-        let spec = &monitor.spec;
-        // Nearly every monitor needs nothing that some agent lacks.
-        let needs_more = spec.missing_capability(false, &[]).is_some();
         for region in &monitor.spec.regions {
             let Some(pool) = by_region.get(region) else {
                 continue;
             };
             let public_only = self.projects.is_public_only(monitor.project, region);
-            let is_able = |agent: AgentId| {
-                let of = self.agents.get(&agent);
-                of.is_some_and(|of| {
-                    spec.missing_capability(public_only, &of.capabilities)
-                        .is_none()
-                })
-            };
-            let any_agent = !needs_more && !public_only;
-            let mut chosen = pool.choose(monitor.id, |agent| any_agent || is_able(agent));
+            let is_able = |agent| !self.agents[&agent].unsupported.contains(&monitor.id);
+            let mut chosen = pool.choose(monitor.id, is_able);
             // The first replica has the region's slot, on which the detection time depends.
             chosen.sort_by_key(|&agent| !pool.is_active(agent));
             let replicas = u16::try_from(chosen.len()).unwrap_or(u16::MAX);

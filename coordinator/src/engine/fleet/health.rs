@@ -17,6 +17,7 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::session::agent::MONITORS_MAX;
 use vigilmon_common::time::Time;
 
+use super::declines::Declines;
 use super::quarantine::Reported;
 use super::{Fleet, ProjectFleet};
 use crate::engine::context::EngineContext;
@@ -31,6 +32,8 @@ pub(super) struct Health {
     pub(super) projects: BTreeMap<ProjectId, ProjectHealth>,
     /// Whether a project may not have seen the latest agent counts of the shared regions.
     pub(super) shared_agents_changed: bool,
+    /// As last sent to the shard owners.
+    pub(super) declines: Declines,
     capacity_log: LogLimiter,
     started: Time,
     thresholds: Thresholds,
@@ -50,6 +53,8 @@ pub(super) struct ProjectHealth {
     pub(super) unjudged: Watch,
     /// The monotonic time until which a `clock_off` incident from before the start stays open.
     pub(super) skew_unknown_until: Duration,
+    /// Since when at least one of its agents has been overloaded.
+    pub(super) overloaded_since: Option<Time>,
 }
 
 impl Health {
@@ -64,6 +69,7 @@ impl Health {
         Self {
             projects: context.projects.all().into_iter().map(load).collect(),
             shared_agents_changed: false,
+            declines: Declines::new(),
             capacity_log: LogLimiter::default(),
             started,
             thresholds,
@@ -116,6 +122,7 @@ impl ProjectHealth {
             reported: shared.into_iter().map(reported).collect(),
             unjudged: Watch::new(started),
             skew_unknown_until: Duration::ZERO,
+            overloaded_since: None,
         }
     }
 

@@ -11,6 +11,7 @@ use vigilmon_common::incident::{
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::silenced;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -211,21 +212,37 @@ impl ProjectFleet<'_> {
     /// Decides on a step of a system incident.
     pub(crate) async fn step_due(&mut self, row: Row) -> Result<(), Failure> {
         let now = self.context.clock.now();
-        let mut all = self
-            .fleet
-            .system
-            .values_mut()
-            .filter_map(|one| one.open.as_mut());
-        let open = all.find(|open| row.subject == RowSubject::Incident(open.id));
+        let mut all = self.system.values().filter_map(|log| log.open.as_ref());
+        let open = all
+            .find(|open| row.subject == RowSubject::Incident(open.id))
+            .cloned();
         let mut out = PendingCommit::default();
-        let committed = out.step(&self.fleet.context, row, open.as_deref(), &[], now);
-        if let (Some(open), Some(committed)) = (open, committed) {
-            open.told.clone_from(&committed.told);
+        match open {
+            None => out.row(silenced::over(row)),
+            Some(open) => {
+                let project = self.context.projects.get(open.project());
+                self.fleet
+                    .in_project(project)
+                    .fire(row, open, now, &mut out);
+            }
         }
         let commit = out.commit(&self.context, |_| None).await;
         commit.map_err(Failure::Store)?;
         out.hand_over(&self.context, || {});
         Ok(())
+    }
+
+    fn fire(&mut self, row: Row, open: Incident, now: Time, out: &mut PendingCommit) {
+        // Records the version of the routing, so that a concurrent change wakes a postponed row.
+        out.routing(&self.context, self.project.id);
+        if let Some(later) = self.postponed(&row, &open, now) {
+            return out.row(later);
+        }
+        let routing = self.system_routing(&open);
+        let committed = out.fire(&self.context, row, open, &[], &routing, now);
+        if let Some(log) = system::key_of(committed).and_then(|key| self.system.get_mut(&key)) {
+            log.complete(committed);
+        }
     }
 
     /// Commits a system incident with the messages that its last transition makes.
@@ -235,7 +252,7 @@ impl ProjectFleet<'_> {
         mut changes: Vec<Change>,
         now: Time,
     ) -> Result<(), Failure> {
-        let directory = self.project.routing();
+        let directory = self.system_routing(&incident);
         let rows = plan(&mut incident, &[], &directory, now, &mut || {
             self.context.rows.next()
         });

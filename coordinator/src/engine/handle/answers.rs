@@ -1,11 +1,12 @@
-//! Checks that somebody waits for: asked of one agent a region, answered, never stored.
+//! Manual checks, which one agent per region runs. Their results are not stored and do not vote, but
+//! one that contradicts a saved monitor's state triggers checks that do.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use vigilmon_common::id::AgentId;
+use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
 use vigilmon_common::name::{Name, Region};
@@ -18,7 +19,8 @@ use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Policy;
 
 use super::Handle;
-use crate::engine::command::CommandError;
+use crate::engine::command::{CommandError, owner_of};
+use crate::engine::owner::ShardMessage;
 use crate::engine::trust::TargetPolicy;
 use crate::tls::client_certificate;
 
@@ -51,6 +53,8 @@ struct Waiting {
     region: Region,
     agent: (AgentId, Name),
     rows: mpsc::Sender<CheckRow>,
+    /// The saved monitor and its shard owner.
+    saved: Option<(MonitorId, mpsc::Sender<ShardMessage>)>,
 }
 
 /// Who waits for which nonce.
@@ -65,8 +69,17 @@ impl Answers {
             region,
             agent,
             rows,
+            saved,
         }) = waiting
         {
+            if let (Some((monitor, owner)), Ok(result)) = (saved, &result) {
+                // If the mailbox is full, the next scheduled check corrects the state.
+                let _ = owner.try_send(ShardMessage::ManualCheck(
+                    monitor,
+                    region.clone(),
+                    result.outcome.kind(),
+                ));
+            }
             let _ = rows.try_send(CheckRow {
                 region,
                 agent: Some(agent),
@@ -90,7 +103,13 @@ impl Handle {
         &self,
         target: CheckTarget,
     ) -> Result<(usize, mpsc::Receiver<CheckRow>), CommandError> {
-        let spec = self.spec_of(target)?;
+        let (spec, saved) = match target {
+            CheckTarget::Monitor(reference) => {
+                let monitor = self.monitor(&reference)?;
+                (monitor.spec.clone(), Some(monitor.id))
+            }
+            CheckTarget::Inline(draft) => (self.check_draft(&draft)?, None),
+        };
         if self.answers.lock().len() + spec.regions.len() > WAITING_MAX {
             return Err(CommandError::Refused {
                 message: format!(
@@ -111,7 +130,7 @@ impl Handle {
                     .projects
                     .is_public_only(self.project.id, region),
             });
-            match self.ask(region, &what, &rows) {
+            match self.ask(region, &what, saved, &rows) {
                 Ok(nonce) => nonces.push(nonce),
                 Err(why) => {
                     let row = CheckRow {
@@ -140,13 +159,6 @@ impl Handle {
                 Ok(())
             });
         Ok((spec.regions.len(), receiver))
-    }
-
-    fn spec_of(&self, target: CheckTarget) -> Result<MonitorSpec, CommandError> {
-        match target {
-            CheckTarget::Monitor(reference) => Ok(self.monitor(&reference)?.spec.clone()),
-            CheckTarget::Inline(draft) => Ok(self.check_draft(&draft)?),
-        }
     }
 
     /// What a draft would be, by the regions and channels that exist.
@@ -180,6 +192,7 @@ impl Handle {
         &self,
         region: &Region,
         what: &Arc<CheckSpec>,
+        saved: Option<MonitorId>,
         rows: &mpsc::Sender<CheckRow>,
     ) -> Result<u64, Reason> {
         let agent = self.directory.read().in_region(region, |directory| {
@@ -191,6 +204,7 @@ impl Handle {
             region: region.clone(),
             agent: agent.clone(),
             rows: rows.clone(),
+            saved: saved.map(|id| (id, self.owners[owner_of(id, self.owners.len())].clone())),
         };
         self.answers.lock().insert(nonce, waiting);
         let asked = CheckNow {

@@ -87,7 +87,7 @@ impl Handle {
         all
     }
 
-    /// What an agent says of itself; shown, not decided on.
+    /// Records an agent's health and the monitors that it rejects.
     pub fn agent_said(
         &self,
         agent: AgentId,

@@ -15,6 +15,7 @@ use vigilmon_common::uptime::{DAY, Span};
 use super::Handle;
 use crate::engine::command::CommandError;
 use crate::engine::janitor::RAW_KEPT;
+use crate::engine::owner::views;
 use crate::engine::trust::Throttled;
 use crate::store::{AssignmentSpan, StoreError};
 
@@ -53,6 +54,14 @@ impl Handle {
         let unavailable = |error: StoreError| CommandError::Unavailable(error.to_string());
         let prepared = self.prepare_simulation(monitor, proposed, period).await;
         let mut simulation = prepared.map_err(unavailable)?;
+        let views = views(&self.owners, &self.directory, Some(&[monitor.id])).await?;
+        for region in views
+            .values()
+            .flat_map(|view| &view.regions)
+            .filter(|it| it.declines)
+        {
+            simulation.decline(&region.region);
+        }
         while let Some(batch) = simulation.next_batch() {
             let results = self.stores().history.recorded_results(monitor.id, batch);
             let results = results.await.map_err(unavailable)?;

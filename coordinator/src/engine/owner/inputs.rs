@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use vigilmon_common::decide::{Input, Status};
+use vigilmon_common::decide::{Effect, Input, Status};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::row::{Row, RowSubject};
@@ -37,6 +37,27 @@ impl Owner {
             ShardMessage::AgentStatus(changes) => {
                 for change in changes {
                     self.agent_status(change, now, out);
+                }
+            }
+            ShardMessage::Declines {
+                agent,
+                region,
+                monitors,
+                declines,
+            } => {
+                for id in monitors {
+                    if let Some(watched) = self.monitors.get_mut(&id) {
+                        watched.state.set_declining(agent, &region, declines);
+                        let _ = self.decide(id, Input::Tick, now, out);
+                    }
+                }
+            }
+            ShardMessage::ManualCheck(id, region, seen) => {
+                let watched = self.monitors.get_mut(&id).into_iter();
+                for effect in watched.flat_map(|it| it.state.reconcile(&region, seen, now)) {
+                    if let Effect::CheckNow(check) = effect {
+                        self.checks.push((id, check, true));
+                    }
                 }
             }
             ShardMessage::AgentsRemoved(agents) => {

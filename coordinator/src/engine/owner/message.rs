@@ -9,6 +9,7 @@ use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::vote::SummaryEntry;
 
@@ -41,6 +42,15 @@ pub(crate) enum ShardMessage {
     },
     /// Agents were assigned, connected or lost.
     AgentStatus(Vec<AgentStatusChange>),
+    /// An agent has started or stopped declining these monitors.
+    Declines {
+        agent: AgentId,
+        region: Region,
+        monitors: Vec<MonitorId>,
+        declines: bool,
+    },
+    /// A manual check of a saved monitor has completed in a region.
+    ManualCheck(MonitorId, Region, OutcomeKind),
     /// These agents were removed. They had no monitors.
     AgentsRemoved(Vec<AgentId>),
     /// These regions are quarantined now, and no others.

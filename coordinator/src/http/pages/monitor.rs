@@ -188,7 +188,10 @@ async fn shown(
     let directory = ctx.resources();
     let spec = &monitor.spec;
     let since = failing_since(&view).unwrap_or(view.since);
-    let assigned = spec.regions.len();
+    let assigned = match view.eligible_regions() {
+        0 => spec.regions.len(),
+        eligible => eligible,
+    };
     let labels = spec
         .labels
         .iter()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_common::annotations::AnnotationsDraft;
-use vigilmon_common::decide::{Durable, Flapping, Said, Status};
+use vigilmon_common::decide::{Durable, Flapping, PendingOutage, Said, Status};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
@@ -87,6 +87,7 @@ fn spec_message(spec: &MonitorSpec) -> pb::Spec {
         failures: spec.failures.get().into(),
         successes: spec.successes.get().into(),
         regional_after_ms: millis(spec.regional_after),
+        down_after_ms: millis(spec.down_after),
         severity: spec.severity.to_string(),
         labels: spec.labels.clone().into_iter().collect(),
         notify: spec.notify.iter().map(|c| raw(c.as_bytes())).collect(),
@@ -119,6 +120,7 @@ fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
         failures: Some(m.failures),
         successes: Some(m.successes),
         regional_after: Some(Duration::from_millis(m.regional_after_ms)),
+        down_after: Some(Duration::from_millis(m.down_after_ms)),
         severity: Some(m.severity),
         labels: Some(m.labels.into_iter().collect()),
         notify: Some(
@@ -168,6 +170,11 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
         changes_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
         flapping_told_ms: super::millis(flapping.told_at),
         held_since_ms: super::millis(flapping.held_since),
+        pending: durable.pending.as_ref().map(|it| pb::PendingOutage {
+            started_ms: it.started_at.as_millis(),
+            since_ms: it.since.as_millis(),
+            has_quorum: it.has_quorum,
+        }),
         degraded: durable
             .warned
             .degraded
@@ -246,6 +253,13 @@ pub(super) fn durable(
         muted_regions: muted.collect::<Result<_, _>>()?,
         recovered: recovered.collect::<Result<_, _>>()?,
         said,
+        pending: m.pending.map(|it| {
+            Box::new(PendingOutage::new(
+                time(it.started_ms),
+                time(it.since_ms),
+                it.has_quorum,
+            ))
+        }),
         warned: warned(m.degraded, &m.certificates)?,
         flapping: Flapping {
             changes: m.changes_ms.into_iter().map(time).collect(),

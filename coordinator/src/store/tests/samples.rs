@@ -259,6 +259,13 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
             last_ended_at: Some(DAY_START),
         },
         muted_until_not_down: n == 2,
+        pending: (n == 2).then(|| {
+            Box::new(vigilmon_common::decide::PendingOutage::new(
+                Time::from_secs(5),
+                Time::from_secs(7),
+                true,
+            ))
+        }),
         muted_regions: vec![region(1)],
         recovered: vec![region(2)],
         said: Some(Said {

@@ -18,20 +18,23 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use hickory_resolver::Hosts;
 use hickory_resolver::config::{
     ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts,
 };
 use hickory_resolver::net::NetError;
-use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{Name, RecordType};
-use hickory_resolver::{Hosts, TokioResolver};
 use resolv_conf::Config as ResolvConf;
 use tracing::{info, warn};
 use vigilmon_runtime::clock::Stopwatch;
 
-/// How many questions may be open on one connection to a name server; beyond the number of
-/// checks that run at once, so that none is refused.
-const QUESTIONS_MAX: usize = 4096;
+use crate::check::sockets::{ResolverRuntime, resolver_shortages};
+
+type Server = hickory_resolver::Resolver<ResolverRuntime>;
+
+/// Maximum number of pending queries on one TCP connection: half of all message IDs. Over UDP, each
+/// query has its own socket.
+const QUESTIONS_MAX: usize = 32_768;
 /// Most name servers that are asked; the system's own resolver asks three.
 const SERVERS_MAX: usize = 8;
 /// Most domains of the search list that count.
@@ -151,7 +154,7 @@ impl System {
 pub(super) struct Names {
     versions: [Version; 2],
     /// In the order of the file; empty where it names none.
-    servers: Vec<TokioResolver>,
+    servers: Vec<Server>,
     /// Where they are.
     pub(super) addresses: Vec<SocketAddr>,
     next_server: Duration,
@@ -172,7 +175,7 @@ impl Names {
         let (conf, _) = ResolvConf::parse_with_errors(&text);
         let ips = conf.nameservers.iter().take(SERVERS_MAX).map(IpAddr::from);
         let addresses = ips.clone().map(|ip| SocketAddr::new(ip, source.port));
-        let servers: Vec<TokioResolver> = ips
+        let servers: Vec<Server> = ips
             .filter_map(|ip| {
                 let built = server(ip, source, conf.edns0);
                 let refused = |error: &NetError| warn!(%ip, %error, "cannot use DNS server");
@@ -275,7 +278,7 @@ fn content(path: &PathBuf) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-fn server(ip: IpAddr, source: &Source, edns0: bool) -> Result<TokioResolver, NetError> {
+fn server(ip: IpAddr, source: &Source, edns0: bool) -> Result<Server, NetError> {
     let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
         connection.port = source.port;
         connection
@@ -289,12 +292,16 @@ fn server(ip: IpAddr, source: &Source, edns0: bool) -> Result<TokioResolver, Net
     options.attempts = source.retries;
     options.max_active_requests = QUESTIONS_MAX;
     options.edns0 = edns0;
-    let builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
+    let builder = Server::builder_with_config(config, ResolverRuntime::default());
     builder.with_options(options).build()
 }
 
-async fn lookup(server: &TokioResolver, name: &Name, record: RecordType) -> Found {
+async fn lookup(server: &Server, name: &Name, record: RecordType) -> Found {
+    let shortages = resolver_shortages();
     match server.lookup(name.clone(), record).await {
+        Err(NetError::NoConnections) if resolver_shortages() != shortages => {
+            Err(io::Error::from_raw_os_error(crate::check::failure::EMFILE).into())
+        }
         Ok(found) => {
             let answers = found.answers().iter();
             Ok(answers.filter_map(|r| r.data.ip_addr()).collect())

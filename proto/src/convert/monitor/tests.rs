@@ -330,6 +330,7 @@ fn a_view_keeps_its_words() {
         failing_since: None,
         last_checked_at: None,
         regions: vec![RegionView {
+            declines: false,
             region: regions()[0].clone(),
             standing: Standing::Stale,
             age: Some(Duration::from_secs(9)),
@@ -341,6 +342,7 @@ fn a_view_keeps_its_words() {
         certificate_expires_at: Some(Time::from_secs(7)),
         domain_expires_at: None,
         certificate_name: String::new(),
+        down_at: None,
         flap_hold: None,
     };
     let wire = state_to_wire(MonitorId::from_bytes([1; 16]), &stored(), &view);

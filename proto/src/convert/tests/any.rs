@@ -296,6 +296,7 @@ fn assigned() -> impl Strategy<Value = Assigned> {
     (monitor(), numbers, 100..10_000_u64, http()).prop_map(
         |(monitor, (regions, replicas, meaning, spec_hash), timeout, http)| {
             Assigned::Known(Assignment {
+                project: 0,
                 monitor,
                 meaning: Meaning(meaning),
                 spec_hash,

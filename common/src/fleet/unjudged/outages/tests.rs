@@ -18,6 +18,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
         standing,
         age: None,
         took: None,
+        declines: false,
         outcome: None,
         reason: None,
         because: String::new(),
@@ -39,6 +40,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
         domain_expires_at: None,
         certificate_name: String::new(),
         flap_hold: None,
+        down_at: None,
     }
 }
 

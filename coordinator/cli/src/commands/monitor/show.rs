@@ -37,6 +37,7 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
         json!({
             "region": region.region,
             "vote": format::vote(region.standing),
+            "declined": region.declined,
             "age_seconds": format::seconds(format::span(region.age.as_ref())),
             "reason": format::reason_json(region.reason.as_ref()),
         })
@@ -57,6 +58,8 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
         "failures": spec.failures,
         "successes": spec.successes,
         "regional_after_seconds": format::seconds(format::span(spec.regional_after.as_ref())),
+        "down_after_seconds": format::seconds(format::span(spec.down_after.as_ref())),
+        "alert_at": format::time_json(state.alert_time.as_ref()),
         "severity": format::severity(spec.severity),
         "labels": labels,
         "description": spec.description,
@@ -91,9 +94,10 @@ pub(super) fn row(monitor: &v1::Monitor) -> [String; 5] {
         state
             .regions
             .iter()
-            .filter(|r| format::vote(r.standing) == vote)
+            .filter(|r| !r.declined && format::vote(r.standing) == vote)
             .count()
     };
+    let declined = declined_regions(state).len();
     let votes: Vec<String> = ["down", "up", "none"]
         .into_iter()
         .filter(|vote| count(vote) > 0)
@@ -101,20 +105,41 @@ pub(super) fn row(monitor: &v1::Monitor) -> [String; 5] {
             "none" => format!("{} missing", count(vote)),
             _ => format!("{} {vote}", count(vote)),
         })
+        .chain((declined > 0).then(|| format!("{declined} declined")))
         .chain(
             state
                 .reason
                 .starts_with("flapping")
                 .then(|| "flapping".to_owned()),
         )
+        .chain(
+            (state.status() == v1::MonitorStatus::Down && state.incident.is_empty())
+                .then(|| "cannot alert".to_owned()),
+        )
         .collect();
+    let (status, since) = shown_status(state);
     [
         monitor.name.clone(),
-        format::status(state.status).to_owned(),
-        format::minute_text(state.since.as_ref()),
+        status.to_owned(),
+        format::minute_text(since),
         votes.join(", "),
         target(monitor),
     ]
+}
+
+/// The status and its start. A monitor that waits for `down_after` is shown as failing.
+fn shown_status(state: &v1::MonitorState) -> (&'static str, Option<&prost_types::Timestamp>) {
+    match (&state.alert_time, &state.failing_since) {
+        (Some(_), Some(since)) if state.status() != v1::MonitorStatus::Down => {
+            ("failing", Some(since))
+        }
+        _ => (format::status(state.status), state.since.as_ref()),
+    }
+}
+
+fn declined_regions(state: &v1::MonitorState) -> Vec<&str> {
+    let declined = state.regions.iter().filter(|region| region.declined);
+    declined.map(|region| region.region.as_str()).collect()
 }
 
 /// The target as text output displays it.
@@ -126,9 +151,13 @@ pub(super) fn target(monitor: &v1::Monitor) -> String {
 fn lines(monitor: &v1::Monitor) -> Vec<String> {
     let spec = monitor.spec.clone().unwrap_or_default();
     let state = monitor.state.clone().unwrap_or_default();
-    let quorum = state.quorum.clone().unwrap_or_default();
-    let status = format::status(state.status);
-    let since = format::time_text(state.since.as_ref());
+    let declined = declined_regions(&state);
+    let mut quorum = state.quorum.clone().unwrap_or_default();
+    if declined.len() + quorum.required as usize <= state.regions.len() {
+        quorum.assigned = quorum.assigned.saturating_sub(declined.len() as u32);
+    }
+    let (status, since) = shown_status(&state);
+    let since = format::time_text(since);
     let mut lines = vec![
         format!("{} ({})", monitor.name, monitor.id),
         format::field("Target", &target(monitor)),
@@ -154,11 +183,30 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         "{} ({} of {})",
         quorum.rule, quorum.required, quorum.assigned
     );
+    lines.push(format::field("Quorum", &rule));
+    if !declined.is_empty() {
+        let note = format!(
+            "not counting {}, which cannot check this monitor",
+            declined.join(", ")
+        );
+        lines.extend(format::wrapped_field("", &note));
+    }
+    if !monitor.advice.is_empty() {
+        lines.extend(format::wrapped_field("Warning", &monitor.advice));
+    }
     lines.extend([
-        format::field("Quorum", &rule),
         format::field("Interval", &format::span_text(spec.interval.as_ref())),
         format::field("Timeout", &format::span_text(spec.timeout.as_ref())),
     ]);
+    if spec
+        .down_after
+        .is_some_and(|it| it != prost_types::Duration::default())
+    {
+        lines.push(format::field(
+            "Down after",
+            &format::span_text(spec.down_after.as_ref()),
+        ));
+    }
     if let Some(bound) = &monitor.told_within {
         let bound = format::span_text(Some(bound));
         let condition = match state.status() {

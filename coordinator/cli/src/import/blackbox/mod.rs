@@ -54,7 +54,7 @@ pub(super) fn import(sources: &[Source]) -> Result<Import, String> {
     }
     import.note(
         "alerting rules and Alertmanager receivers are not imported: add channels and routes, and \
-         set `failures` to match the `for` duration of your rules",
+         set `down_after` to the `for` duration of your rules",
     );
     Ok(import)
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::providers::{self, Settings};
 use super::{plain, raw, resolve_defaults, text};
-use crate::import::{Id, Import, Kind, Object, Text, Value, units};
+use crate::import::{Id, Import, Kind, Object, Text, Value, limits, units};
 
 const MAX_REMINDER_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// A threshold's key in Gatus, its key in Vigilmon, and its default in Gatus.
 const THRESHOLDS: [(&str, &str, u32); 2] = [
-    ("failure-threshold", "failures", 3),
+    ("failure-threshold", "down_after", 3),
     ("success-threshold", "successes", 2),
 ];
 
@@ -57,6 +57,27 @@ fn shared_variable(alerts: &[Alert<'_>], key: &str) -> Option<Text> {
     let first = values.next().flatten()?;
     let is_shared = values.all(|it| it.as_ref() == Some(&first));
     (is_shared && first.with_defaults().has_variables()).then_some(first)
+}
+
+/// The lowest value of a row of [`THRESHOLDS`], with a warning for each alert that has a higher one.
+fn lowest_threshold(
+    alerts: &[Alert<'_>],
+    (key, field, default): (&str, &str, u32),
+    monitor: &mut Object,
+) -> u32 {
+    let thresholds = alerts.iter().map(|it| it.threshold(key, default, monitor));
+    let thresholds: Vec<_> = thresholds.collect();
+    let lowest = thresholds.iter().copied().min().unwrap_or(default);
+    for (alert, threshold) in alerts.iter().zip(thresholds) {
+        if threshold != lowest {
+            monitor.warn(format!(
+                "the `{key}` of {} is {lowest} instead of {threshold}, because all channels of a \
+                 monitor share `{field}`",
+                alert.name
+            ));
+        }
+    }
+    lowest
 }
 
 /// The channels that one configuration of a provider became.
@@ -127,23 +148,25 @@ impl<'a> Alerts<'a> {
     /// Thresholds belong to alerts in Gatus and to the monitor here, so the lowest ones apply.
     pub(super) fn set_thresholds(&self, endpoint: &Value, monitor: &mut Object) {
         let alerts = self.active(endpoint, monitor);
-        for (key, field, default) in THRESHOLDS {
-            if let Some(variable) = shared_variable(&alerts, key) {
-                monitor.fields.set(field, variable);
-                continue;
-            }
-            let thresholds = alerts.iter().map(|it| it.threshold(key, default, monitor));
-            let thresholds: Vec<_> = thresholds.collect();
-            let lowest = thresholds.iter().copied().min().unwrap_or(default);
-            monitor.fields.set(field, lowest);
-            for (alert, threshold) in alerts.iter().zip(thresholds) {
-                if threshold != lowest {
-                    monitor.warn(format!(
-                        "the `{key}` of {} is {lowest} instead of {threshold}, because all \
-                         channels of a monitor share `{field}`",
-                        alert.name
-                    ));
-                }
+        let [failures, successes] = THRESHOLDS;
+        let retries = lowest_threshold(&alerts, failures, monitor) - 1;
+        if retries > 0 {
+            // Gatus counts failures that are one interval apart.
+            let every = limits::duration(&monitor.fields, "every").unwrap_or_else(|| {
+                monitor.warn(
+                    "`down_after` assumes an interval of 1m, because the interval is a variable",
+                );
+                Duration::from_secs(60)
+            });
+            monitor
+                .fields
+                .set("down_after", every.saturating_mul(retries));
+        }
+        match shared_variable(&alerts, "success-threshold") {
+            Some(variable) => monitor.fields.set("successes", variable),
+            None => {
+                let lowest = lowest_threshold(&alerts, successes, monitor);
+                monitor.fields.set("successes", lowest);
             }
         }
     }

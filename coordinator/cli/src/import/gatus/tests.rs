@@ -38,7 +38,7 @@ fn the_defaults_of_gatus_are_explicit_and_misplaced_keys_have_no_effect() {
         "url: 'https://a.test/', insecure: true, timeout: 1s, conditions: ['[CONNECTED] == true']",
     );
     let expected = json!({
-        "name": "a", "every": "1m", "timeout": "10s", "failures": 3, "successes": 2,
+        "name": "a", "every": "1m", "timeout": "10s", "down_after": "2m", "successes": 2,
         "http": {
             "url": "https://a.test/", "expect_status": ["100-599"], "follow_redirects": 20,
             "cert_warn": "0s",
@@ -258,7 +258,7 @@ endpoints:
     ] {
         let monitor = finished.object("monitors", monitor);
         assert_eq!(monitor["notify"], json!([channel]));
-        assert_eq!(monitor["failures"], 5);
+        assert_eq!(monitor["down_after"], "4m");
         assert_eq!(monitor["description"], "Call us");
         let url = format!("https://:${{TOKEN}}@ntfy.sh/{topic}");
         assert_eq!(finished.object("channels", channel)["ntfy"]["url"], url);
@@ -394,7 +394,7 @@ fn thresholds_labels_and_descriptions_keep_their_variables() {
 alerting:
   slack:
     webhook-url: $URL
-    default-alert: {failure-threshold: $FAILURES, description: See $WIKI}
+    default-alert: {success-threshold: $SUCCESSES, description: See $WIKI}
     overrides: [{group: db, webhook-url: $DB_URL}]
 x: &x {url: 'tcp://h:1', conditions: ['[CONNECTED] == true'], alerts: [{type: slack}]}
 endpoints:
@@ -403,7 +403,7 @@ endpoints:
 ",
     );
     let monitor = finished.object("monitors", "a");
-    assert_eq!(monitor["failures"], "${FAILURES}");
+    assert_eq!(monitor["successes"], "${SUCCESSES}");
     assert_eq!(monitor["description"], "See ${WIKI}");
     assert_eq!(
         monitor["labels"],

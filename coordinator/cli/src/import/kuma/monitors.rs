@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use vigilmon_common::duration;
 use vigilmon_common::heartbeat::is_ping_token;
 
 use super::domains::Domains;
@@ -112,7 +111,7 @@ impl<'a> Converter<'a> {
             if adds_channels && retries(group) > 0 {
                 object.warn(
                     "the retries of its group are not imported, so the group's channels are also \
-                     notified of shorter outages; raise `failures` or `grace` to delay them",
+                     notified of shorter outages; raise `down_after` or `grace` to delay them",
                 );
             }
             self.notify(group, &mut object);
@@ -222,17 +221,9 @@ fn monitor(tables: &Tables, row: &Row, title: &str, import: &mut Import) -> Resu
     let stored = seconds(row, "timeout").filter(|_| row.text("type").as_deref() != Some("mqtt"));
     let timeout = stored.unwrap_or(every / 5 * 4);
     monitor.fields.set("timeout", timeout);
-    let failures = retries(row).saturating_add(1);
-    monitor.fields.set("failures", failures);
-    if retries(row) > 0 && retry_interval(row) != every {
-        let delay = |gap: Duration| duration::format(gap.saturating_mul(retries(row)));
-        monitor.warn(format!(
-            "the retry interval of {} is not supported, so it is down {} after the first failure \
-             instead of {}; adjust `failures` or `every`",
-            duration::format(retry_interval(row)),
-            delay(every),
-            delay(retry_interval(row)),
-        ));
+    if retries(row) > 0 {
+        let down_after = retry_interval(row).saturating_mul(retries(row));
+        monitor.fields.set("down_after", down_after);
     }
     if row.flag("upside_down") {
         monitor.fields.set("invert", true);

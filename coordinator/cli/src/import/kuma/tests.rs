@@ -49,13 +49,14 @@ fn equals(variable: &str, value: &str) -> Value {
 
 #[test]
 fn the_defaults_of_uptime_kuma_are_written_explicitly() {
-    let columns = json!({"timeout": 0, "maxretries": 2, "upside_down": 1, "description": "Hi",
+    let columns = json!({"timeout": 0, "maxretries": 2, "retry_interval": 20,
+        "upside_down": 1, "description": "Hi",
         "url": "http://shop.example.com/"});
     let finished = import(json!({"monitor": [row(1, "it", columns)]}));
     let monitor = finished.object("monitors", "it");
     assert_eq!(monitor["every"], "1m");
     assert_eq!(monitor["timeout"], "48s");
-    assert_eq!(monitor["failures"], 3);
+    assert_eq!(monitor["down_after"], "40s");
     assert_eq!(monitor["invert"], true);
     assert_eq!(monitor["description"], "Hi");
     assert_eq!(monitor["http"]["follow_redirects"], 10);
@@ -177,7 +178,7 @@ fn other_monitor_types_become_the_matching_check_type() {
 #[test]
 fn a_setting_without_an_equivalent_gives_one_warning_without_secrets() {
     let cases = json!([
-        [{"maxretries": 2, "retry_interval": 20}, "retry interval of 20s"],
+        [{"maxretries": 2, "retry_interval": 86_400}, "`down_after` is 1d instead of 2d"],
         [{"cache_bust": 1}, "cache-busting"],
         [{"auth_method": "ntlm", "basic_auth_pass": "hunter2"}, "NTLM"],
         [{"headers": "Key: hunter2"}, "not valid JSON"],

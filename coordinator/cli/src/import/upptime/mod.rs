@@ -47,7 +47,7 @@ pub(super) fn import(source: &Source) -> Result<Import, String> {
          `vigilmon channel add`",
     );
     import.note(
-        "confirmation checks replace Upptime's three tries within one run; raise `failures` to \
+        "confirmation checks replace Upptime's three tries within one run; set `down_after` to \
          tolerate longer interruptions",
     );
     import.note(

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use vigilmon_common::decide::{Status, View};
 use vigilmon_common::fleet::system::{self, Cause};
 use vigilmon_common::fleet::unjudged::outages::{self, Condition};
-use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId};
 use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel, Scope, Subject};
 use vigilmon_common::monitor::{Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::notify::matching::{About, Case};
+use vigilmon_common::notify::outage_escalation;
 use vigilmon_common::notify::plan::outage_recipients;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::Row;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -25,8 +27,8 @@ use crate::engine::projects::ProjectState;
 /// other work. The remaining monitors are reported with the next group.
 const OPENED_MAX: usize = 50;
 
-/// Monitors share an incident only if they have the same severity and recipients.
-type Audience = (Severity, BTreeSet<ChannelId>);
+/// Monitors share an incident only if they have the same severity, recipients and escalation routes.
+type Audience = (Severity, BTreeSet<ChannelId>, BTreeSet<RouteId>);
 
 /// What one project's review is about.
 struct Review {
@@ -182,16 +184,11 @@ impl ProjectFleet<'_> {
         let routing = self.project.routing();
         let mut groups: BTreeMap<Audience, Vec<(&str, &View)>> = BTreeMap::new();
         for (Monitor { spec, .. }, view) in monitors {
-            let (name, labels) = (spec.name.as_str(), &spec.labels);
-            let case = Case {
-                severity: spec.severity,
-                scope: Scope::Global,
-                about: About::Monitor { name, labels },
-                warning: None,
-            };
+            let case = outage_escalation::case(spec);
             if let Some(channels) = outage_recipients(&case, &spec.notify, &routing, now) {
-                let group = groups.entry((spec.severity, channels)).or_default();
-                group.push((name, view));
+                let routes = outage_escalation::routes(spec, &routing);
+                let group = groups.entry((spec.severity, channels, routes)).or_default();
+                group.push((spec.name.as_str(), view));
             }
         }
         if groups.is_empty() || !self.health().unjudged.outages.begin_group(now) {
@@ -201,7 +198,7 @@ impl ProjectFleet<'_> {
         for (audience, group) in &groups {
             batches.extend(group.chunks(AFFECTED_MAX).map(|batch| (audience, batch)));
         }
-        for ((severity, channels), batch) in batches.into_iter().take(OPENED_MAX) {
+        for ((severity, channels, _), batch) in batches.into_iter().take(OPENED_MAX) {
             let cause = Cause {
                 project: self.project.id,
                 ..outages::cause(self.unused_outage_name(), batch, with_agents, now)
@@ -225,6 +222,35 @@ impl ProjectFleet<'_> {
             self.system_changed(incident, first, now).await?;
         }
         Ok(())
+    }
+
+    /// The routing for a system incident. An outage also follows the escalation of its monitors.
+    pub(in crate::engine::fleet) fn system_routing(&self, incident: &Incident) -> Arc<Routing> {
+        let routing = self.project.routing();
+        let Some(monitors) = self.outage_monitors(incident) else {
+            return routing;
+        };
+        let specs: Vec<_> = monitors.iter().map(|it| &it.spec).collect();
+        Arc::new(outage_escalation::routing(&specs, &routing))
+    }
+
+    /// The row with a later time, if it belongs to an outage whose monitors are silenced or recovering.
+    pub(in crate::engine::fleet) fn postponed(
+        &mut self,
+        row: &Row,
+        incident: &Incident,
+        now: Time,
+    ) -> Option<Row> {
+        let monitors = self.outage_monitors(incident)?;
+        let mut failing: Vec<_> = monitors.iter().map(|it| &it.spec).collect();
+        failing.retain(|spec| !self.health().unjudged.outages.is_ending(spec.name.as_str()));
+        outage_escalation::postponed(row, &failing, &self.project.routing(), now)
+    }
+
+    fn outage_monitors(&self, incident: &Incident) -> Option<Vec<Arc<Monitor>>> {
+        let (names, directory) = (outages::monitors_of(incident)?, self.directory.read());
+        let find = |name: &String| directory.monitor_named(&Name::parse(name).ok()?).cloned();
+        Some(names.iter().filter_map(find).collect())
     }
 
     fn unused_outage_name(&self) -> String {

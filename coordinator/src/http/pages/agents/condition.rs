@@ -136,6 +136,14 @@ fn reported(agent: &AgentView, resources: &Resources) -> Vec<Problem> {
                  targets as down.",
                 "Check its network and its `--references` setting.",
             ),
+            ReasonCode::AgentOverload => Problem::new(
+                AgentState::Degraded,
+                format!("It is overloaded: {}.", fault.text),
+                &format!(
+                    "To keep alerts on time, {}.",
+                    vigilmon_common::fleet::overload::REMEDY
+                ),
+            ),
             _ => Problem::new(
                 AgentState::Degraded,
                 format!("It reports a fault: {fault}."),

@@ -23,7 +23,8 @@ const INCIDENTS: Group = Group {
             .hint("Regions that must agree: majority, any, all or a number."),
         look("regional_after", "Regional incident delay")
             .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
-        look("failures", "Consecutive failures").hint("Failed checks before a region votes down."),
+        look("failures", "Consecutive failures")
+            .hint("Failed checks, one second apart, before a region votes down."),
         look("successes", "Consecutive successes")
             .hint("Successful checks before a region votes up again."),
         look("timeout", "Timeout")
@@ -90,6 +91,8 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
             .like("30s")
             .check_interval()
             .hint("Time between checks in each region."),
+        look("down_after", "Alert after being down for")
+            .hint("Shorter outages are ignored. Example: 3m."),
         look("severity", "Severity").hint("Severity of this monitor's incidents."),
     ]);
     let mut groups = vec![Group {

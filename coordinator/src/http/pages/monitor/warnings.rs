@@ -1,6 +1,6 @@
 //! Conditions that make a monitor's alerts late, missing or unreliable.
 
-use vigilmon_common::decide::{Status, View, advice};
+use vigilmon_common::decide::{Status, View, quorum_advice};
 use vigilmon_common::duration;
 use vigilmon_common::incident::Standing;
 use vigilmon_common::monitor::MonitorSpec;
@@ -25,7 +25,8 @@ pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<
     });
     let all = [
         ("Flapping", flapping),
-        ("Quorum warning", advice(spec).map(str::to_owned)),
+        ("Quorum warning", quorum_advice(spec, Some(view))),
+        ("Regions", declined_regions(view, directory)),
         ("Quorum warning", missing_votes(view, directory)),
     ];
     let of_check = spec.check_warnings().into_iter();
@@ -46,11 +47,25 @@ pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<
         .collect()
 }
 
+fn declined_regions(view: &View, directory: &Resources) -> Option<String> {
+    let declined = view.regions.iter().filter(|it| it.declines);
+    let names: Vec<String> = declined
+        .map(|it| directory.display_name(&it.region))
+        .collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "the quorum does not count {}, which cannot check this monitor",
+            names.join(", ")
+        )
+    })
+}
+
 /// Only while the other regions still decide. Otherwise, the status explains it.
 fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
     let missing: Vec<String> = view
         .regions
         .iter()
+        .filter(|it| !it.declines)
         .filter(|it| matches!(it.standing, Standing::Stale | Standing::Abstaining))
         .map(|it| directory.display_name(&it.region))
         .collect();
@@ -59,7 +74,7 @@ fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
         format!(
             "no vote from {}, which leaves {} for a quorum of {}",
             missing.join(", "),
-            counted(view.regions.len() - missing.len(), "region"),
+            counted(view.eligible_regions() - missing.len(), "region"),
             view.required
         )
     })

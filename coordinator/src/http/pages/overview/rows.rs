@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use vigilmon_common::certificate;
-use vigilmon_common::decide::View;
+use vigilmon_common::decide::{Status, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
@@ -283,10 +283,13 @@ pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
         return shortened(&status_reason(view), REASON_MAX + REGIONS_MAX);
     }
     let reasons = shortened(&reasons.join(", "), REASON_MAX);
-    let (count, all) = (regions.len(), counted(view.regions.len(), "region"));
+    if view.down_at.is_some() || (view.status == Status::Down && view.incident.is_none()) {
+        return format!("{reasons} — {}", view.reason);
+    }
+    let (count, all) = (regions.len(), counted(view.eligible_regions(), "region"));
     // The count comes first, because wall cards cut off the end. The votes' tooltip has all names.
     match regions.join(", ") {
-        _ if count > 1 && count == view.regions.len() => format!("{reasons} — all regions"),
+        _ if count > 1 && count == view.eligible_regions() => format!("{reasons} — all regions"),
         names if names.len() <= REGIONS_MAX => format!("{reasons} — {count} of {all}: {names}"),
         _ => format!("{reasons} — {count} of {all}"),
     }

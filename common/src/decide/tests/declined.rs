@@ -1,0 +1,96 @@
+//! Regions that decline a monitor.
+
+use super::*;
+
+fn decline(world: &mut World, r: usize, declines: bool) {
+    world.state.set_declining(agent(r, 0), &region(r), declines);
+    world.on(Input::Tick).unwrap();
+}
+
+fn unable(code: ReasonCode) -> Outcome {
+    Outcome::Inconclusive(Reason::new(code, ""))
+}
+
+fn required(world: &World) -> u8 {
+    world.state.view(world.now).required
+}
+
+#[test]
+fn the_remaining_region_decides_whichever_way_the_other_declines() {
+    let ways: [fn(&mut World); 3] = [
+        |world| decline(world, 1, true),
+        |world| world.hear(1, &unable(ReasonCode::AddressDenied)),
+        |world| {
+            // An agent that lacks a capability is never assigned.
+            world.set_status(1, AgentStatus::Revoked);
+            decline(world, 1, true);
+        },
+    ];
+    for (way, policy) in ways
+        .iter()
+        .flat_map(|way| [(way, Policy::Majority), (way, Policy::All)])
+    {
+        let mut world = World::up(monitor(2));
+        world.save(|it| it.spec.quorum = policy);
+        way(&mut world);
+        assert_eq!((world.status(), required(&world)), (Status::Up, 1));
+        world.pass_seeing(secs(60), &[down()]);
+        assert_eq!(world.scope(), Some(Scope::Global));
+        world.hear(0, &Outcome::Up);
+        assert_eq!(world.scope(), None);
+    }
+}
+
+#[test]
+fn a_lost_blind_or_overloaded_region_still_counts() {
+    for code in [
+        ReasonCode::AgentBlind,
+        ReasonCode::AgentOverload,
+        ReasonCode::AgentResolver,
+    ] {
+        let mut world = World::silent(monitor(2));
+        world.pass_seeing(secs(120), &[down(), unable(code)]);
+        assert_eq!((world.scope(), required(&world)), (None, 2));
+    }
+    let mut world = World::silent(monitor(2));
+    decline(&mut world, 1, true);
+    world.set_status(1, AgentStatus::Lost(world.now));
+    assert_eq!(required(&world), 2);
+}
+
+#[test]
+fn a_region_counts_while_one_of_its_agents_accepts() {
+    let mut world = World::silent(monitor(2));
+    decline(&mut world, 1, true);
+    decline(&mut world, 1, false);
+    assert_eq!(required(&world), 2);
+    decline(&mut world, 1, true);
+    world.set_agent_status(agent(1, 1), AgentStatus::Connected);
+    assert_eq!(required(&world), 2);
+}
+
+#[test]
+fn an_explicit_number_is_never_lowered() {
+    let mut world = World::silent(monitor(2));
+    world.save(|it| it.spec.quorum = "2".parse().unwrap());
+    decline(&mut world, 1, true);
+    world.pass_seeing(secs(60), &[down()]);
+    assert_eq!((world.scope(), world.status()), (None, Status::Unknown));
+    let warning = quorum_advice(&world.monitor.spec, Some(&world.state.view(world.now)));
+    assert!(
+        warning
+            .unwrap()
+            .starts_with("the quorum of 2 cannot be reached")
+    );
+}
+
+#[test]
+fn a_denied_hostname_is_checked_again_after_a_restart() {
+    let mut world = World::up(monitor(2));
+    world.save(|it| it.spec.interval = secs(86_400));
+    world.restart();
+    (0..2).for_each(|r| world.set_status(r, AgentStatus::Connected));
+    world.summary(0, &Outcome::Up, 5, 1, 5, None);
+    world.pass(WARM_UP);
+    assert_eq!(world.asked(), [(1, 0, 1)]);
+}

@@ -1,0 +1,168 @@
+//! `down_after`
+
+use super::*;
+
+const AFTER: Duration = Duration::from_secs(180);
+
+/// A daily monitor that has just failed in all three regions, and the time of the first failure.
+fn failing() -> (World, Time) {
+    let mut world = World::up(monitor(3));
+    world.save(|it| {
+        it.spec.interval = secs(86_400);
+        it.spec.down_after = AFTER;
+        it.spec.regional_after = secs(10);
+    });
+    world.pass(secs(100));
+    let began = world.now;
+    world.all(&down());
+    world.effects.clear();
+    (world, began)
+}
+
+fn restart(world: &mut World) {
+    let stored = world.state.durable.pending.as_mut().unwrap();
+    **stored = PendingOutage::new(stored.started_at, stored.since, stored.has_quorum);
+    world.restart();
+    (0..3).for_each(|r| world.set_status(r, AgentStatus::Connected));
+}
+
+#[test]
+fn fresh_checks_at_the_deadline_open_an_incident_that_counts_from_the_first_failure() {
+    let (mut world, began) = failing();
+    world.pass(AFTER - secs(10));
+    world.all(&down());
+    assert_eq!(
+        world.state.view(world.now).reason,
+        "alerting in 9s if it keeps failing"
+    );
+    assert_eq!(world.asked(), []);
+    world.pass(secs(10));
+    assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
+    world.hear(0, &down());
+    assert_eq!(world.scope(), None);
+    world.hear(1, &down());
+    assert_eq!(world.scope(), Some(Scope::Global));
+    assert_eq!(world.last_incident().started_at, began);
+    assert_eq!(world.state.durable().pending, None);
+}
+
+#[test]
+fn repeated_short_outages_cause_no_incident_and_no_flapping() {
+    let (mut world, _) = failing();
+    for _ in 0..5 {
+        world.pass(AFTER);
+        world.all(&Outcome::Up);
+        world.all(&down());
+    }
+    assert_eq!(world.transitions(), []);
+    assert_eq!(world.state.durable().flapping, Flapping::default());
+}
+
+#[test]
+fn an_unanswered_request_is_repeated() {
+    let (mut world, _) = failing();
+    world.pass(AFTER);
+    world.hear(0, &down());
+    world.effects.clear();
+    world.pass(secs(10));
+    assert_eq!(world.asked(), [(1, 0, 1), (2, 0, 1)]);
+}
+
+#[test]
+fn a_restart_keeps_the_deadline_even_if_a_healthy_region_reports_first() {
+    let (mut world, began) = failing();
+    world.pass(AFTER - secs(20));
+    restart(&mut world);
+    world.hear(2, &Outcome::Up);
+    for _ in 0..2 {
+        assert_eq!(world.scope(), None);
+        (0..2).for_each(|r| world.hear(r, &down()));
+        world.pass(secs(20));
+    }
+    assert_eq!(world.last_incident().started_at, began);
+}
+
+#[test]
+fn a_recovery_while_the_coordinator_was_stopped_restarts_the_wait() {
+    let (mut world, _) = failing();
+    world.now = world.now + AFTER;
+    restart(&mut world);
+    let expected = world.now - secs(20) + AFTER;
+    (0..3).for_each(|r| world.summary(r, &down(), 5, 2, 20, Some(40)));
+    world.all(&down());
+    assert_eq!(
+        (world.scope(), world.state.down_at()),
+        (None, Some(expected))
+    );
+}
+
+#[test]
+fn a_regional_incident_and_its_widening_both_wait() {
+    let mut world = World::up(monitor(3));
+    world.save(|it| (it.spec.down_after, it.spec.regional_after) = (AFTER, secs(10)));
+    let steps = [
+        (Outcome::Up, None, Scope::Regional),
+        (down(), Some(Scope::Regional), Scope::Global),
+    ];
+    for (second, before, after) in steps {
+        let sees = [down(), second, Outcome::Up];
+        world.pass_seeing(AFTER, &sees);
+        assert_eq!(world.scope(), before);
+        world.pass_seeing(secs(1), &sees);
+        assert_eq!(world.scope(), Some(after));
+    }
+}
+
+#[test]
+fn an_outage_without_a_quorum_waits_across_a_restart() {
+    let mut world = World::silent(monitor(3));
+    world.save(|it| it.spec.down_after = AFTER);
+    let deadline = world.now + AFTER;
+    world.pass_seeing(AFTER / 2, &[down()]);
+    restart(&mut world);
+    world.pass_seeing(AFTER / 2, &[down()]);
+    assert_eq!(world.state.view(world.now).down_at, Some(deadline));
+    world.hear(0, &down());
+    assert_eq!(world.state.view(world.now).down_at, None);
+}
+
+#[test]
+fn an_edit_or_a_clock_change_moves_the_deadline_and_a_pause_ends_the_wait() {
+    let (mut world, _) = failing();
+    let deadline = world.state.down_at().unwrap();
+    world.save(|it| it.spec.down_after = AFTER * 2);
+    world.state.clock_set(7000);
+    assert_eq!(world.state.down_at(), Some(deadline + AFTER + secs(7)));
+    world.save(|it| it.paused = true);
+    assert_eq!(world.state.down_at(), None);
+}
+
+#[test]
+fn a_region_that_failed_late_does_not_restart_the_wait_by_reconnecting_first() {
+    let (mut world, _) = failing();
+    let deadline = world.state.down_at();
+    world.pass(AFTER - secs(20));
+    restart(&mut world);
+    for (r, failing_for) in [(0, 160), (2, 10), (1, 160)] {
+        world.summary(r, &down(), 5, 2, failing_for, Some(failing_for + 30));
+        world.hear(r, &down());
+        assert_eq!(world.state.down_at(), deadline);
+    }
+    world.pass(secs(20));
+    world.all(&down());
+    assert_eq!(world.scope(), Some(Scope::Global));
+}
+
+#[test]
+fn short_outages_do_not_prolong_flapping() {
+    let mut world = World::up(monitor(3));
+    let cycle = |world: &mut World| {
+        world.all(&down());
+        world.pass_seeing(secs(120), &[Outcome::Up, Outcome::Up, Outcome::Up]);
+    };
+    (0..3).for_each(|_| cycle(&mut world));
+    assert_eq!(world.scope(), Some(Scope::Global));
+    world.save(|it| it.spec.down_after = AFTER);
+    (0..10).for_each(|_| cycle(&mut world));
+    assert_eq!(world.scope(), None);
+}

@@ -1,0 +1,34 @@
+//! The `agent_overload` system incident, which is open while agents report that their checks are late.
+
+use super::coverage::abbreviated;
+use super::system::Cause;
+use crate::id::ProjectId;
+use crate::outcome::ReasonCode;
+use crate::time::Time;
+
+/// All agents share one incident, because a large outage overloads them together.
+pub const ABOUT: &str = "agents";
+/// What an operator can do.
+pub const REMEDY: &str = "raise the open file limit (`ulimit -Hn`), the memory limit or, if it is set, \
+    `--checks`; shorter timeouts also help";
+
+/// The cause for these agents, given by name. `None` if there are none.
+#[must_use]
+pub fn cause(mut agents: Vec<String>, project: ProjectId, now: Time) -> Option<Cause> {
+    agents.sort_unstable();
+    let (noun, verb) = match agents.len() {
+        0 => return None,
+        1 => ("agent", "is"),
+        _ => ("agents", "are"),
+    };
+    let names = abbreviated(agents.iter().map(String::as_str));
+    let remedy = REMEDY.replace('`', "");
+    Some(Cause {
+        code: ReasonCode::AgentOverload,
+        about: ABOUT.to_owned(),
+        summary: format!("{noun} {names} {verb} overloaded, so alerts can be late; {remedy}"),
+        affected: agents,
+        since: now,
+        project,
+    })
+}

@@ -1,0 +1,80 @@
+//! Escalation steps and reminders for an [outage without a quorum](crate::fleet::unjudged::outages).
+//!
+//! Its system incident stands in for the incidents of its monitors, so their routes and silences apply.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::id::RouteId;
+use crate::incident::Scope;
+use crate::monitor::MonitorSpec;
+use crate::notify::channel::{Route, event};
+use crate::notify::matching::{About, Case, asks_for, mismatches, silenced};
+use crate::notify::routing::Routing;
+use crate::notify::row::Row;
+use crate::notify::silenced::{later, put_off};
+use crate::time::Time;
+
+/// How long a row waits if all monitors are passing, but not yet long enough to resolve the incident.
+const RECOVERY_DELAY: Duration = Duration::from_secs(5);
+
+/// The global incident that a monitor would have with a quorum.
+#[must_use]
+pub fn case(spec: &MonitorSpec) -> Case<'_> {
+    Case {
+        severity: spec.severity,
+        scope: Scope::Global,
+        about: About::Monitor {
+            name: spec.name.as_str(),
+            labels: &spec.labels,
+        },
+        warning: None,
+    }
+}
+
+/// The routes with escalation steps or reminders for a monitor.
+#[must_use]
+pub fn routes(spec: &MonitorSpec, routing: &Routing) -> BTreeSet<RouteId> {
+    let escalates = |route: &&Route| {
+        (!route.then.is_empty() || route.remind.is_some())
+            && asks_for(&route.events, event::OPENED)
+            && mismatches(route, &case(spec)).is_empty()
+    };
+    routing
+        .routes
+        .values()
+        .filter(escalates)
+        .map(|route| route.id)
+        .collect()
+}
+
+/// A copy of `routing` in which the [`routes`] of these monitors match a system incident.
+#[must_use]
+pub fn routing(monitors: &[&MonitorSpec], routing: &Routing) -> Routing {
+    let ids: BTreeSet<RouteId> = monitors.iter().flat_map(|it| routes(it, routing)).collect();
+    let mut routing = routing.clone();
+    for route in routing
+        .routes
+        .values_mut()
+        .filter(|it| ids.contains(&it.id))
+    {
+        route.events = vec![event::SYSTEM.to_owned()];
+        route.severity.clear();
+        route.monitors.clear();
+        route.labels.clear();
+    }
+    routing
+}
+
+/// Postpones a due row unless one of the monitors that are still `failing` is not silenced.
+#[must_use]
+pub fn postponed(row: &Row, failing: &[&MonitorSpec], routing: &Routing, now: Time) -> Option<Row> {
+    let silences = failing
+        .iter()
+        .map(|it| silenced(&case(it), Some(row.channel), routing, now));
+    let silences: Vec<_> = silences.collect::<Option<_>>()?;
+    Some(match silences.into_iter().min_by_key(|by| by.until) {
+        Some(by) => put_off(row.clone(), by),
+        None => later(row.clone(), now + RECOVERY_DELAY),
+    })
+}

@@ -1,0 +1,137 @@
+//! Many checks that hang at the same time.
+
+use super::*;
+
+const EVERY: Duration = secs(30);
+const HOST: &str = "shared.example.org";
+/// The number of a monitor that never hangs.
+const HEALTHY: u16 = 1000;
+
+/// A world in which the monitors below [`HEALTHY`] have just begun to hang.
+fn outage(checks: u32, monitors: impl Iterator<Item = Assignment>) -> World {
+    let mut world = World::new(Limits {
+        checks,
+        ..Limits::default()
+    });
+    world.on(Input::Assign(monitors.collect()));
+    world.pass(EVERY);
+    world.starts.clear();
+    world.hanging_below = HEALTHY;
+    world
+}
+
+fn punctual_starts(world: &World, n: u16) -> usize {
+    let starts = world.starts_of(n).into_iter();
+    starts.filter(|start| start.lateness < millis(10)).count()
+}
+
+fn request(nonce: u64, target: Target) -> Input {
+    Input::Ask(Ask {
+        nonce,
+        answer_only: matches!(target, Target::Inline(_)),
+        target,
+        count: 1,
+        spacing: secs(1),
+        delay: Duration::ZERO,
+        timeout: Some(HANG),
+    })
+}
+
+#[test]
+fn hanging_checks_of_one_host_delay_no_check() {
+    let mut world = outage(512, (800..1200).map(|n| on_host(n, EVERY, HOST)));
+    world.pass(EVERY * 4);
+    assert!((800..1200).all(|n| punctual_starts(&world, n) == 4));
+    assert_eq!(world.scheduler.overload(world.now), None);
+}
+
+#[test]
+fn one_host_cannot_take_the_whole_capacity() {
+    let hanging = (0..600).map(|n| on_host(n, EVERY, HOST));
+    let mut world = outage(30, hanging.chain([assignment(HEALTHY, EVERY)]));
+    for _ in 0..12 {
+        let nonce = world.now.monotonic.as_secs();
+        (0..50).for_each(|n| world.on(request(nonce, Target::Assigned(id(n)))));
+        world.pass(HANG);
+    }
+    assert_eq!(punctual_starts(&world, HEALTHY), 4);
+}
+
+#[test]
+fn one_project_cannot_take_the_whole_capacity() {
+    let other = Assignment {
+        project: 1,
+        ..assignment(HEALTHY, EVERY)
+    };
+    let mut world = outage(30, (0..600).map(|n| assignment(n, EVERY)).chain([other]));
+    world.pass(EVERY * 4 + HANG);
+    assert!(world.starts_of(HEALTHY).len() >= 4);
+    assert!(
+        world
+            .overloaded
+            .iter()
+            .all(|run| run.monitor != id(HEALTHY))
+    );
+}
+
+#[test]
+fn failing_monitors_yield_to_healthy_ones_and_take_turns() {
+    let mut world = outage(30, (800..=HEALTHY).map(|n| on_host(n, EVERY, HOST)));
+    world.pass(EVERY * 10);
+    world.starts.clear();
+    world.pass(EVERY * 6);
+    assert_eq!(punctual_starts(&world, HEALTHY), 6);
+    assert_eq!(world.planned_slots().len(), 201);
+}
+
+#[test]
+fn slow_healthy_monitors_do_not_starve_a_failing_one() {
+    let mut world = outage(30, (999..1300).map(|n| on_host(n, EVERY, HOST)));
+    world.pass(EVERY * 3);
+    world.lasts = secs(9);
+    world.pass(EVERY * 3 + HANG);
+    assert!(world.starts_of(999).len() >= 6);
+}
+
+#[test]
+fn an_overload_is_reported_while_it_lasts() {
+    let mut world = outage(30, (0..300).map(|n| assignment(n, EVERY)));
+    assert_eq!(world.scheduler.overload(world.now), None);
+    world.pass(EVERY);
+    assert!(world.scheduler.overload(world.now).is_some());
+    world.hanging_below = 0;
+    world.pass(EVERY * 3);
+    assert_eq!(world.scheduler.overload(world.now), None);
+}
+
+#[test]
+fn every_monitor_can_be_confirmed_at_the_same_time() {
+    let mut world = outage(5000, (0..1500).map(|n| on_host(n, EVERY, HOST)));
+    (0..1500).for_each(|n| world.on(request(1, Target::Assigned(id(n)))));
+    assert_eq!(world.starts.len(), 1500);
+}
+
+#[test]
+fn manual_checks_are_limited_per_host() {
+    let mut world = World::new(Limits::default());
+    (0..30).for_each(|nonce| world.on(request(nonce, Target::Inline(check(HOST)))));
+    world.pass(secs(1));
+    assert_eq!((world.peak, world.starts.len()), (10, 30));
+}
+
+#[test]
+fn running_out_of_descriptors_reduces_the_capacity_for_a_minute() {
+    let mut world = outage(512, (0..300).map(|n| assignment(n, EVERY)));
+    world.pass(HANG);
+    let (_, (mut ticket, _)) = world.running.pop_last().unwrap();
+    let exhausted_at = world.running.len();
+    ticket.record(&Outcome::Inconclusive(Reason::new(
+        ReasonCode::AgentDescriptors,
+        "",
+    )));
+    world.on(Input::Finished(ticket));
+    world.pass(EVERY);
+    assert!(world.running.len() <= exhausted_at * 3 / 4);
+    world.pass(EVERY * 3);
+    assert!(world.running.len() >= exhausted_at);
+}
