@@ -15,6 +15,7 @@ mod heartbeats;
 mod import;
 mod installation;
 mod metrics;
+mod outage;
 mod pages;
 mod projects;
 mod rest;
@@ -45,6 +46,7 @@ const DEFAULT: &[Benchmark] = &[
     ("small", small::print),
     ("scale", scale::print),
     ("alerts", alerts::print),
+    ("outage", outage::print),
     ("checks", checks::print),
     ("results", results::print),
     ("storms", storms::print),

@@ -20,6 +20,10 @@ pub(crate) fn monitors_up(up: &Up) -> u64 {
     sum(up, "vigilmon_monitors", "status=\"up\"")
 }
 
+pub(crate) fn monitors_unknown(up: &Up) -> u64 {
+    sum(up, "vigilmon_monitors", "status=\"unknown\"")
+}
+
 pub(crate) fn wait_until_up(up: &Up, monitors: u64) {
     wait::until_a_command_says("all monitors are up", UP_WITHIN, || {
         monitors_up(up) >= monitors

@@ -14,7 +14,6 @@ use vigilmon_tests::ports;
 
 use crate::installation;
 
-/// Enough addresses that agents do not reach their limits per host.
 pub(crate) const MANY_HOSTS: u8 = 100;
 
 /// How it is asked.

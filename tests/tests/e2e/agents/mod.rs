@@ -3,6 +3,8 @@
 mod agent_program;
 mod agent_storage;
 mod bursts;
+mod declining;
+mod hanging;
 pub(crate) mod join_tokens;
 mod machines;
 mod outbound_proxy;

@@ -1,0 +1,105 @@
+//! A remote agent that may not check the targets of the local network.
+
+use vigilmon_tests::command_line::{json, ok};
+use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::receiver::SECRET;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::{programs, wait};
+
+use crate::scene::{HOOK, SOON, Scene};
+use crate::visit::Visit;
+
+/// Starts an agent with the default address policy in the region `vps`.
+fn remote_agent(scene: &Scene) -> Process {
+    let token = ok(&scene.cli, "agent token add --region vps --join");
+    Plan::new(programs::vigilmon("vigilmon-agent"))
+        .env("VIGILMON_AGENT_TOKEN", token.trim())
+        .start(&scene.up.folder().join("vps.log"))
+}
+
+#[test]
+fn a_declining_region_does_not_count_until_its_agent_is_lost() {
+    let (scene, target) = (Scene::start(), Target::start());
+    let mut agent = remote_agent(&scene);
+    let regions = ["--regions", "us-east,vps"];
+    scene.watch("by-address", &target.url(), &regions);
+    scene.watch(
+        "by-name",
+        &target.url().replace("127.0.0.1", "localhost"),
+        &regions,
+    );
+    target.behave(Behaviour::status(503));
+    let visit = Visit::begin(&scene.up, "viewer");
+    for name in ["by-address", "by-name"] {
+        assert_eq!(
+            scene.wait_for("incident.opened", name).regions("failing"),
+            ["us-east"]
+        );
+        let shown = ok(&scene.cli, &format!("monitor show {name}"));
+        assert!(
+            shown.contains("majority (1 of 1)") && shown.contains("not counting vps"),
+            "{shown}"
+        );
+        let page = visit.look(&format!("/monitors/{name}")).body;
+        assert!(page.contains("the quorum does not count"), "{page}");
+        let simulated = json(
+            &scene.cli,
+            &format!("policy simulate {name} --down-after 1h"),
+        );
+        assert_eq!(
+            ["current", "proposed"].map(|it| &simulated[it]["incident_count"]),
+            [1, 0]
+        );
+    }
+    agent.kill();
+    scene.wait_for_status("by-address", "unknown");
+    scene.wait_for_status("by-name", "unknown");
+}
+
+#[test]
+fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_silence() {
+    let (scene, target) = (Scene::start(), Target::start());
+    let _agent = remote_agent(&scene);
+    target.behave(Behaviour::status(503));
+    for line in [
+        format!(
+            "channel add phone --webhook {} --secret {SECRET}",
+            scene.receiver.url("phone")
+        ),
+        format!(
+            "monitor add api --http {} --every 1s --regions us-east,vps --quorum 2 --down-after 2s",
+            target.url()
+        ),
+        format!("route add api --monitor api --to {HOOK} --then 1s=phone --remind 3s"),
+    ] {
+        ok(&scene.cli, &line);
+    }
+    let silence = json(
+        &scene.cli,
+        "silence add --monitor api --channel phone --for 1h",
+    );
+    wait::until_a_command_says("the quorum has a warning", SOON, || {
+        ok(&scene.cli, "monitor show api").contains("the quorum of 2 cannot be reached")
+    });
+    let receives = |inbox, kind| {
+        scene
+            .receiver
+            .wait_for(inbox, kind, SOON * 3, |it| it.kind() == kind)
+    };
+    let opened = receives(HOOK, "system.opened");
+    assert_eq!(
+        receives(HOOK, "system.reminder").incident(),
+        opened.incident()
+    );
+    assert!(scene.receiver.messages("phone").is_empty());
+
+    scene
+        .cli
+        .ok(&["silence", "remove", silence["id"].as_str().unwrap()]);
+    assert_eq!(
+        receives("phone", "system.opened").body["data"]["step"]["route"],
+        "api"
+    );
+    ok(&scene.cli, "monitor pause api");
+    receives("phone", "system.resolved");
+}
