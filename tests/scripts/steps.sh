@@ -46,8 +46,10 @@ start_background() {
     set +m
 }
 
+# Prints the output of the background steps and returns their status, unless an earlier call has done so.
 wait_for_background() {
     local pid=$background_pid
+    [[ $pid ]] || return 0
     tail -n +1 -f --pid "$pid" "$scratch/background.log"
     background_pid=
     wait "$pid"
