@@ -79,9 +79,9 @@ pub(crate) fn for_checks() -> u64 {
     check_ceiling().saturating_sub(RESERVED / 2)
 }
 
-/// Takes half of the listeners' descriptors for the checks of built-in agents, and returns their number.
+/// Takes two thirds of the listeners' descriptors for the checks of built-in agents, and returns their number.
 pub(crate) fn set_aside_for_checks() -> u64 {
-    let share = raise().saturating_sub(RESERVED) / 2;
+    let share = raise().saturating_sub(RESERVED) * 2 / 3;
     BUILT_IN_CHECKS.store(share, Ordering::Relaxed);
     share
 }

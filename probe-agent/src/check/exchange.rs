@@ -29,6 +29,7 @@ use vigilmon_runtime::clock;
 use super::body::{self, Body, UnknownEncoding};
 use super::exchange_error;
 use super::failure::Failure;
+use super::http1::parking::{Parkable, Progress};
 use super::http1::{HEADER_LINES_MAX, HEADERS_MAX, Http1Stream, NORMALIZED_LINES_MAX};
 use super::trace::{Phase, Trace};
 
@@ -120,25 +121,47 @@ where
         let sent = sender.send_request(request);
         drive(connection, answer(sent, reading, trace)).await
     } else {
-        let mut builder = http1::Builder::new();
-        builder
-            .max_headers(NORMALIZED_LINES_MAX)
-            .ignore_invalid_headers_in_responses(true);
-        let is_head = request.method() == Method::HEAD;
-        let stream = Http1Stream::new(stream, is_head, Arc::clone(&trace.has_received));
-        let shaken = builder.handshake(TokioIo::new(stream)).await;
-        let (mut sender, mut connection) = shaken.map_err(|e| broken(&e, trace))?;
-        let sent = sender.send_request(request);
-        let connection = poll_fn(|context| {
-            if encrypted {
-                Pin::new(&mut connection).poll(context)
-            } else {
-                // Without TLS there is nothing to say before it is closed, which follows at once.
-                connection.poll_without_shutdown(context)
-            }
-        });
-        drive(connection, answer(sent, reading, trace)).await
+        let progress = Progress::default();
+        let mut stream = Parkable::new(stream, &progress);
+        let method = request.method().clone();
+        tokio::select! {
+            biased;
+            done = run_http1(&mut stream, encrypted, request, reading, trace) => return done,
+            () = progress.idle() => {}
+        }
+        stream.park().await;
+        // Only the method affects how the response is read.
+        let mut request = Request::default();
+        *request.method_mut() = method;
+        run_http1(&mut stream, encrypted, request, reading, trace).await
     }
+}
+
+async fn run_http1(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    encrypted: bool,
+    request: Request<Full<Bytes>>,
+    reading: &Reading<'_>,
+    trace: &mut Trace,
+) -> Result<Page, Broken> {
+    let mut builder = http1::Builder::new();
+    builder
+        .max_headers(NORMALIZED_LINES_MAX)
+        .ignore_invalid_headers_in_responses(true);
+    let is_head = request.method() == Method::HEAD;
+    let stream = Http1Stream::new(stream, is_head, Arc::clone(&trace.has_received));
+    let shaken = builder.handshake(TokioIo::new(stream)).await;
+    let (mut sender, mut connection) = shaken.map_err(|e| broken(&e, trace))?;
+    let sent = sender.send_request(request);
+    let connection = poll_fn(|context| {
+        if encrypted {
+            Pin::new(&mut connection).poll(context)
+        } else {
+            // Without TLS there is nothing to say before it is closed, which follows at once.
+            connection.poll_without_shutdown(context)
+        }
+    });
+    drive(connection, answer(sent, reading, trace)).await
 }
 
 /// The tasks that HTTP/2 needs. They end with the check, whatever the server does.

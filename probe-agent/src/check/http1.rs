@@ -4,6 +4,7 @@
 //! sent: some devices respond as soon as a client connects, which hyper treats as an error.
 
 mod normalizer;
+pub(super) mod parking;
 
 use std::io;
 use std::pin::Pin;

@@ -17,6 +17,10 @@ pub(super) const LATE_MAX: Duration = Duration::from_millis(250);
 /// The time between two timers of a check.
 const TICK: Duration = Duration::from_millis(250);
 
+/// A timeout still counts if pauses took at most this fraction of it. Otherwise one stall of a busy
+/// machine would discard every hanging check of an outage.
+const TIMEOUT_SHARE_DIVISOR: u32 = 5;
+
 /// How a future fared.
 #[derive(Debug)]
 pub(super) struct Ran<T> {
@@ -33,14 +37,20 @@ pub(super) async fn until<F: Future + ?Sized>(
     late: Duration,
     mut future: Pin<Box<F>>,
 ) -> Ran<F::Output> {
-    let mut latest = Duration::ZERO;
+    let timeout = deadline.saturating_duration_since(clock::by_timers());
+    let mut total = Duration::ZERO;
     loop {
         let due = deadline.min(clock::by_timers() + TICK);
         let done = tokio::time::timeout_at(due, future.as_mut()).await.ok();
         let now = clock::by_timers();
-        latest = latest.max(now.saturating_duration_since(due));
+        if now > due + late {
+            total += now - due;
+        }
         if done.is_some() || now >= deadline {
-            let paused = (latest > late).then_some(latest);
+            let tolerated = done
+                .as_ref()
+                .map_or(timeout / TIMEOUT_SHARE_DIVISOR, |_| Duration::ZERO);
+            let paused = (total > tolerated).then_some(total);
             return Ran { done, paused };
         }
     }
@@ -88,6 +98,21 @@ mod tests {
         )
         .await;
         assert!(ran.done.is_some() && ran.paused > Some(LATE_MAX), "{ran:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timeout_counts_unless_pauses_took_much_of_it() {
+        for (pauses, is_excused) in [(1, false), (4, true)] {
+            let hanging = Box::pin(async {
+                for _ in 0..pauses {
+                    stand_still().await;
+                    tokio::time::sleep(TICK).await;
+                }
+                std::future::pending::<()>().await;
+            });
+            let ran = until(after(Duration::from_secs(10)), LATE_MAX, hanging).await;
+            assert_eq!(ran.paused.is_some(), is_excused, "{ran:?}");
+        }
     }
 
     #[tokio::test(start_paused = true)]
