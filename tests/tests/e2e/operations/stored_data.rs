@@ -1,8 +1,8 @@
 //! Data that a release stored opens completely, and the commands of the first release still exist.
 //!
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
-//! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`.
-//! `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
+//! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a` and
+//! `format-12` from `0d6d98a`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
 //! Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
@@ -233,6 +233,17 @@ fn a_backup_of_format_1_is_restored_whole() {
 #[test]
 fn a_backup_of_format_4_is_restored_whole() {
     same_silences_and_status_page(&said(4), &is_restored_whole(4).cli());
+}
+
+#[test]
+fn a_data_directory_and_a_backup_of_format_12_keep_all_projects() {
+    for open in [opens_whole, is_restored_whole] {
+        let up = open(12);
+        assert_eq!(
+            up.cli().ok(&["--project", "acme", "export"]),
+            said(12)["acme_export"]
+        );
+    }
 }
 
 #[test]
