@@ -3,6 +3,7 @@
 //! Each page has a written introduction. Everything after [`MARKER`] comes from the clap
 //! definitions or the key tables.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -98,13 +99,39 @@ fn argument_row(arg: &Arg) -> String {
     format!("| {} | {} |\n", cell(&name), cell(&help))
 }
 
-/// The command's arguments as one table per help heading.
-fn argument_tables(command: &Command, is_program: bool) -> String {
+/// The command whose section describes the options that the command `name` shares with it.
+fn base_command<'a>(name: &str, all: &'a [Command]) -> Option<&'a Command> {
+    let base = match name.rsplit_once(' ')? {
+        (group, "edit" | "set" | "check") => format!("{group} add"),
+        ("vigilmon maintenance", "add") => "vigilmon silence add".to_owned(),
+        _ => return None,
+    };
+    all.iter().find(|one| full_name(one) == base)
+}
+
+/// Whether `base` has the same argument and help. It may append to the help, such as a default.
+fn describes(base: &Command, arg: &Arg) -> bool {
+    let row = argument_row(arg);
+    let start = row.trim_end_matches(" |\n");
+    base.get_arguments()
+        .any(|one| !one.is_hide_set() && argument_row(one).starts_with(start))
+}
+
+/// The command's arguments as one table per help heading, then the names of those that `base`
+/// describes.
+fn argument_tables(command: &Command, base: Option<&Command>, is_program: bool) -> String {
+    let mut inherited: Vec<String> = Vec::new();
     let mut tables: Vec<(&str, String)> = Vec::new();
     let arguments = command.get_positionals();
     for arg in arguments.chain(command.get_arguments().filter(|arg| !arg.is_positional())) {
         let is_shared = arg.is_global_set() || ["help", "version"].contains(&arg.get_id().as_str());
         if arg.is_hide_set() || (is_shared && !is_program) {
+            continue;
+        }
+        if let (Some(base), Some(long)) = (base, arg.get_long())
+            && describes(base, arg)
+        {
+            inherited.push(format!("`--{long}`"));
             continue;
         }
         let heading = arg.get_help_heading().unwrap_or("Arguments and options");
@@ -114,13 +141,27 @@ fn argument_tables(command: &Command, is_program: bool) -> String {
         }
     }
     let table = |(heading, rows)| format!("\n| {heading} | Description |\n|---|---|\n{rows}");
-    tables.into_iter().map(table).collect()
+    let mut text: String = tables.into_iter().map(table).collect();
+    if let Some(base) = base
+        && !inherited.is_empty()
+    {
+        inherited.sort_unstable();
+        let name = full_name(base);
+        let _ = writeln!(
+            text,
+            "\nOptions shared with [`{name}`](#{}): {}.",
+            name.replace(' ', "-"),
+            inherited.join(", ")
+        );
+    }
+    text
 }
 
 fn command_reference() -> String {
     let mut page = String::new();
-    for command in commands() {
-        let name = full_name(&command);
+    let all = commands();
+    for command in &all {
+        let name = full_name(command);
         let depth = name.split(' ').count();
         let level = "#".repeat(depth.clamp(2, 3));
         let about = command.get_long_about().or(command.get_about());
@@ -142,7 +183,7 @@ fn command_reference() -> String {
         if !details.is_empty() {
             let _ = writeln!(page, "\n{details}");
         }
-        if let Some(examples) = examples(&command) {
+        if let Some(examples) = examples(command) {
             let _ = write!(page, "\n```sh\n{examples}```\n");
         }
         if depth == 1 {
@@ -152,7 +193,14 @@ fn command_reference() -> String {
                 let _ = writeln!(page, "| [`{0}`](#vigilmon-{0}) | {about} |", one.get_name());
             }
         }
-        page.push_str(&argument_tables(&command, depth == 1));
+        if name == "vigilmon up" {
+            page.push_str(
+                "\nSee [Server settings](server-settings.md#vigilmon-up) for its options.\n",
+            );
+        } else {
+            let base = base_command(name, &all);
+            page.push_str(&argument_tables(command, base, depth == 1));
+        }
     }
     page
 }
@@ -185,7 +233,14 @@ fn type_name<M>(value: &ValueType<M>) -> &'static str {
 }
 
 /// The keys of a table, followed by a section for each nested table.
-fn key_tables<M: Default>(path: &str, table: &Table<M>) -> String {
+///
+/// `printed` maps each row to the first section that has it. Later sections link to that section,
+/// unless the key is required.
+fn key_tables<M: Default>(
+    path: &str,
+    table: &Table<M>,
+    printed: &mut BTreeMap<String, String>,
+) -> String {
     let mut text = String::new();
     if let Some(rule) = &table.one_of {
         let _ = writeln!(
@@ -196,6 +251,7 @@ fn key_tables<M: Default>(path: &str, table: &Table<M>) -> String {
     }
     text.push_str("\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
     let mut nested = String::new();
+    let mut shared: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for key in table.keys {
         let default = match &key.value {
             _ if key.required => "required",
@@ -203,38 +259,54 @@ fn key_tables<M: Default>(path: &str, table: &Table<M>) -> String {
             _ => key.documented_default().unwrap_or_default(),
         };
         let alias = key.also.map(|alias| format!(" (or `{alias}`)"));
-        let _ = writeln!(
-            text,
-            "| `{}`{} | {} | {default} | {} |",
+        let row = format!(
+            "| `{}`{} | {} | {default} | {} |\n",
             key.name,
             alias.unwrap_or_default(),
             type_name(&key.value),
             cell(key.help),
         );
+        let first = printed
+            .entry(row.clone())
+            .or_insert_with(|| path.to_owned());
+        if key.required || first.as_str() == path {
+            text.push_str(&row);
+        } else {
+            shared.entry(first.clone()).or_default().push(key.name);
+        }
         let path = format!("{path}.{}", key.name);
         let tables = match &key.value {
             ValueType::Map(inner) | ValueType::Kind(inner, _) if !inner.keys.is_empty() => {
-                key_tables(&path, inner)
+                key_tables(&path, inner, printed)
             }
-            ValueType::Steps(_) => key_tables(&path, &STEP),
+            ValueType::Steps(_) => key_tables(&path, &STEP, printed),
             _ => continue,
         };
         let _ = write!(nested, "\n### {path}\n{tables}");
+    }
+    for (section, keys) in shared {
+        let _ = writeln!(
+            text,
+            "\nKeys shared with [`{section}`](#{}): `{}`.",
+            section.replace('.', ""),
+            keys.join("`, `")
+        );
     }
     text + &nested
 }
 
 fn yaml_reference() -> String {
     let section = |(list, help): (&str, &str)| {
+        let printed = &mut BTreeMap::new();
         let tables = match list {
-            "regions" => key_tables(list, &REGION),
-            "channels" => key_tables(list, &CHANNEL),
-            "routes" => key_tables(list, &ROUTE),
-            "monitors" => key_tables(list, &MONITOR),
-            "heartbeats" => key_tables(list, &HEARTBEAT),
-            "status_pages" => key_tables(list, &STATUS_PAGE),
-            "silences" => key_tables(list, &SILENCE),
-            "maintenance" => key_tables(list, &MAINTENANCE),
+            "regions" => key_tables(list, &REGION, printed),
+            "channels" => key_tables(list, &CHANNEL, printed),
+            "routes" => key_tables(list, &ROUTE, printed),
+            "monitors" => key_tables(list, &MONITOR, printed),
+            "heartbeats" => key_tables(list, &HEARTBEAT, printed),
+            "status_pages" => key_tables(list, &STATUS_PAGE, printed),
+            "silences" => key_tables(list, &SILENCE, printed),
+            "maintenance" => key_tables(list, &MAINTENANCE, printed),
             _ => panic!("{list} has no key table"),
         };
         format!("\n## {list}\n\n{help}.\n{tables}")
