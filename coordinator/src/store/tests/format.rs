@@ -33,6 +33,6 @@ fn the_format_has_the_messages_that_it_had() {
     assert_eq!(
         (FORMAT, digest),
         (13, 8_892_749_795_838_024_964),
-        "stored messages changed: raise FORMAT, and list it in docs/operations/upgrading.md"
+        "stored messages changed: raise FORMAT, and list it in docs/development/releasing.md"
     );
 }

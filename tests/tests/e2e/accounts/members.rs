@@ -240,7 +240,7 @@ fn the_commands_of_the_manual_work() {
     let up = Up::start(&options());
     let reader = Reader::new();
     reader.link(&up.data(), "vigilmon-data");
-    let blocks = docs::blocks("operations/users.md", "sh");
+    let blocks = docs::blocks("operations/access-control.md", "sh");
     let mut commands = blocks.iter().filter(|it| it.starts_with("vigilmon member"));
     assert!(reader.types(commands.next().unwrap()).contains("invited"));
     assert!(reader.types(commands.next().unwrap()).contains("removed"));

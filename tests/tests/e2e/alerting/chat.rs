@@ -252,12 +252,7 @@ fn the_page_on_channels_does_what_it_says() {
     reader.link(&scene.up.data(), "vigilmon-data");
     let mut printed = String::new();
     let services = Services::start();
-    let pages = [
-        "alerting/channels.md",
-        "alerting/chat-channels.md",
-        "alerting/paging-channels.md",
-        "alerting/delivery.md",
-    ];
+    let pages = ["alerting/channels.md", "alerting/delivery.md"];
     for lines in pages.into_iter().flat_map(|page| blocks(page, "sh")) {
         let with_url = |lines: String, flag| {
             lines.replace(flag, &format!("--url {} {flag}", services.url("")))

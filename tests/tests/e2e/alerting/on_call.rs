@@ -1,4 +1,4 @@
-//! Reminders, drills and the dead man's switch, as described in `docs/alerting/on-call.md`.
+//! Reminders and drills, as described in `docs/alerting/routing.md`, and the dead man's switch.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ fn the_manual_leads_to_a_drill_that_reaches_everybody_or_fails() {
     let [site, team, phone] = [(); 3].map(|()| Target::start());
     team.behave(Behaviour::body("ok"));
     reader.link(&up.data(), "vigilmon-data");
-    let lines = docs::blocks("alerting/on-call.md", "sh")
+    let lines = docs::blocks("alerting/routing.md", "sh")
         .concat()
         .replace("https://api.example.com/health", &site.url())
         .replace(

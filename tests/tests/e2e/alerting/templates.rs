@@ -13,7 +13,7 @@ use crate::operations::secrets::clean_folder;
 use crate::scene::{SOON, Scene};
 use crate::visit::Visit;
 
-const PAGE: &str = "alerting/templates.md";
+const PAGE: &str = "reference/webhooks.md";
 const ALERTMANAGER: &str = "global: {resolve_timeout: 3s}
 route: {receiver: nobody}
 receivers: [{name: nobody}]";

@@ -8,17 +8,17 @@ use vigilmon_tests::{programs, wait};
 
 use crate::scene::{SOON, Scene};
 
-const PYTHON: &str = "reference/grpc-python.md";
-const GRPCURL: &str = "reference/grpc.md";
+const PAGE: &str = "reference/grpc.md";
+/// Identifies the `sh` block that generates the Python modules. The others use grpcurl.
+const PROTOC: &str = "grpc_tools.protoc";
 const WELL: &str = r#"{"status": "ok"}"#;
 
 /// A reader who has built the client of the page.
 fn reader_with_client() -> Reader {
     let reader = Reader::new();
-    for lines in blocks(PYTHON, "sh") {
-        reader.types(&lines);
-    }
-    let client = blocks(PYTHON, "python").join("\n\n");
+    let commands = blocks(PAGE, "sh");
+    reader.types(commands.iter().find(|it| it.contains(PROTOC)).unwrap());
+    let client = blocks(PAGE, "python").join("\n\n");
     reader.write("client/vigilmon_client.py", &client);
     reader
 }
@@ -108,7 +108,7 @@ fn events_reach_a_client_in_python_once_and_in_order_over_a_crash_of_the_coordin
 #[test]
 fn what_is_installed_for_a_client_is_what_the_tests_have() {
     let installed = std::fs::read_to_string(programs::tests().join("requirements.txt")).unwrap();
-    let line = blocks(PYTHON, "console").concat();
+    let line = blocks(PAGE, "console").concat();
     let line = line
         .lines()
         .next()
@@ -132,8 +132,9 @@ fn a_client_that_knows_nothing_learns_the_api_by_reflection() {
         let lines = lines.replace("127.0.0.1:8441", &up.grpc());
         lines.replace("https://shop.example.com/health", &target.url())
     };
-    let page: Vec<String> = blocks(GRPCURL, "sh")
+    let page: Vec<String> = blocks(PAGE, "sh")
         .iter()
+        .filter(|lines| !lines.contains(PROTOC))
         .map(|lines| here(lines))
         .collect();
     let printed = reader.types(&page.concat());

@@ -1,5 +1,5 @@
-//! The Flask and Litestar tutorials: their code is that of the example applications, and their
-//! commands work as described.
+//! The Flask and Litestar tutorial: its code is that of the example application, and its commands
+//! work with both frameworks.
 //!
 //! `sh` blocks run in order. `shell` blocks install packages, start servers or use Docker; the test
 //! does the equivalent with its own fixtures.
@@ -8,39 +8,43 @@ use std::fs;
 use std::net::TcpStream;
 
 use vigilmon_tests::application::{Application, Databases};
-use vigilmon_tests::docs::{Reader, blocks};
+use vigilmon_tests::docs::{Reader, blocks, page};
 use vigilmon_tests::process::Process;
 use vigilmon_tests::{background, ports, programs, wait};
 
 use crate::scene::{SOON, Scene};
 
-/// The address of the application in the tutorials.
+const PAGE: &str = "getting-started/flask.md";
+/// The address of the application in the tutorial.
 const APPLICATION: &str = "http://127.0.0.1:8000";
-/// The address of the webhook receiver in the tutorials.
+/// The address of the webhook receiver in the tutorial.
 const RECEIVER: &str = "http://127.0.0.1:9000";
 /// The monitors that fail while Redis is stopped.
 const DEPENDENT: [&str; 2] = ["app", "app-report"];
 
 #[test]
 fn the_page_on_flask_does_what_it_says() {
-    follow("flask", Application::flask);
+    let source = fs::read_to_string(programs::tests().join("apps/flask/health.py")).unwrap();
+    for excerpt in blocks(PAGE, "python") {
+        assert!(source.contains(&excerpt), "health.py lacks {excerpt}");
+    }
+    follow("flask", "flask", Application::flask);
 }
 
 #[test]
 fn the_page_on_litestar_does_what_it_says() {
-    follow("litestar", Application::litestar);
+    follow("litestar", "uvicorn", Application::litestar);
 }
 
-fn follow(name: &str, start: fn(&Databases) -> Application) {
-    let page = format!("getting-started/{name}.md");
+fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
     let reader = Reader::new();
-    write_files(&reader, name, &page);
+    write_files(&reader, name);
     let mut databases = Databases::start();
     let application = start(&databases);
     let scene = Scene::with_email();
     reader.link(&scene.up.data(), "vigilmon-data");
     let port = ports::free();
-    let receiver = start_receiver(&reader, &page, port);
+    let receiver = start_receiver(&reader, server, port);
     let notified = |what: &str| {
         let line = format!("notification: {what}\n");
         wait::until_true(&line, SOON, || receiver.log().contains(&line));
@@ -49,15 +53,12 @@ fn follow(name: &str, start: fn(&Databases) -> Application) {
         let lines = lines.replace(APPLICATION, &application.url(""));
         lines.replace(RECEIVER, &format!("http://127.0.0.1:{port}"))
     };
-    let mut parts = blocks(&page, "sh").into_iter();
+    let mut parts = blocks(PAGE, "sh").into_iter();
     let mut run_next = || reader.types(&here(&parts.next().unwrap()));
 
     let health = run_next();
     let quoted = format!("`{}`", health.trim());
-    assert!(
-        vigilmon_tests::docs::page(&page).contains(&quoted),
-        "{health}"
-    );
+    assert!(page(PAGE).contains(&quoted), "{health}");
     run_next();
     notified("test ");
 
@@ -90,7 +91,7 @@ fn follow(name: &str, start: fn(&Databases) -> Application) {
     // Changes the heartbeat to the production schedule.
     run_next();
 
-    near_miss_is_as_shown(&reader, &blocks(&page, "console").concat(), here);
+    near_miss_is_as_shown(&reader, &blocks(PAGE, "console").concat(), here);
     run_next();
     scene.wait_for_status("app-report", "up");
     assert_eq!(parts.next(), None, "every line was typed");
@@ -103,26 +104,23 @@ fn follow(name: &str, start: fn(&Databases) -> Application) {
     assert!(scene.told("app-live").is_empty());
 }
 
-/// Gives the reader the files of the application. The page must show exactly these, each in full.
+/// Gives the reader the files of the application, to which the page must link.
 #[track_caller]
-fn write_files(reader: &Reader, name: &str, page: &str) {
-    let shown = blocks(page, "python");
-    let mut files = 0;
+fn write_files(reader: &Reader, name: &str) {
+    assert!(page(PAGE).contains(&format!("(../../tests/apps/{name})")));
     for file in fs::read_dir(programs::tests().join("apps").join(name)).unwrap() {
         let file = file.unwrap();
         let file_name = file.file_name().into_string().unwrap();
-        let source = fs::read_to_string(file.path()).unwrap();
-        assert!(shown.contains(&source), "{page} differs from {file_name}");
-        reader.write(&file_name, &source);
-        files += 1;
+        reader.write(&file_name, &fs::read_to_string(file.path()).unwrap());
     }
-    assert_eq!(shown.len(), files, "{page} shows code that is in no file");
 }
 
-/// Starts the webhook receiver with the command from the page, on another port.
-fn start_receiver(reader: &Reader, page: &str, port: u16) -> Process {
-    let commands = blocks(page, "shell");
-    let command = commands.iter().find(|block| block.contains("receiver"));
+/// Starts the webhook receiver with the page's command for this server, on another port.
+fn start_receiver(reader: &Reader, server: &str, port: u16) -> Process {
+    let commands = blocks(PAGE, "shell");
+    let command = commands
+        .iter()
+        .find(|block| block.contains("receiver") && block.contains(server));
     let command = command.unwrap().replace(".venv/bin/", "exec ");
     let command = command.replace("9000", &port.to_string());
     let plan = reader.plan("sh").args(["-c", command.as_str()]);

@@ -1,4 +1,4 @@
-//! Runs the commands of the README and the quick start as written, except for ports and paths.
+//! Runs the commands of the README and the CLI tutorial as written, except for ports and paths.
 
 use serde_json::Value;
 use vigilmon_tests::docs::{Reader, blocks, page};
@@ -7,10 +7,10 @@ use vigilmon_tests::{background, ports, wait};
 
 use crate::scene::SOON;
 
-const PAGE: &str = "getting-started/quick-start.md";
+const PAGE: &str = "getting-started/cli-tutorial.md";
 /// The address and data directory of the separate coordinator on that page.
 const ITS_ADDRESS: &str = "192.0.2.10";
-const ITS_DATA: &str = "/var/lib/vigilmon";
+const ITS_DATA: &str = "./vigilmon-data";
 
 /// Somebody who reads, on ports of their own.
 struct Newcomer {
@@ -200,7 +200,7 @@ fn regions_on_machines_of_their_own_do_the_main_job() {
     newcomer.start(&here(&coordinator));
     newcomer.wait_until_ready();
     let printed = newcomer.reader.types(&here(&tokens));
-    let context = here("export VIGILMON_CONTEXT=/var/lib/vigilmon/context.toml\n");
+    let context = here("export VIGILMON_CONTEXT=./vigilmon-data/context.toml\n");
     let regions = ["us-east", "eu-west", "ap-southeast"];
     let made: Vec<&str> = printed.lines().collect();
     assert_eq!(made.len(), regions.len(), "{printed}");

@@ -182,8 +182,9 @@ fn init_outside_a_pod_explains_how_to_create_the_secret() {
 fn the_documented_commands_connect_an_agent_without_any_api_call() {
     let grpc = format!("127.0.0.1:{}", ports::free());
     let reader = Reader::new();
-    let blocks = docs::blocks("operations/provisioning.md", "sh");
-    reader.types(&blocks[0].replace(ADDRESS, &grpc));
+    let blocks = docs::blocks("operations/deployment.md", "sh");
+    let init = blocks.iter().find(|block| block.contains(" init "));
+    reader.types(&init.unwrap().replace(ADDRESS, &grpc));
     let keys = reader.folder().join("keys");
     let mut up = Up::start(&provisioned(Options::coordinator(), &keys).args(&["--grpc", &grpc]));
     let mut agent = Plan::new(programs::vigilmon("vigilmon-agent"))
