@@ -51,7 +51,7 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a region that was never up confirms after a restart", Part(SummaryInventsAnUp), "Down votes", 13),
     ("a region that was never up confirms with a new agent", Part(NewAgentInventsAnUp), "Down votes", 150),
     ("a clock set forward ages votes", Part(MonotonicClockSteps), "failed for long", 246),
-    ("a clock set back keeps old votes", Part(MonotonicClockSteps), "hanging host", 53),
+    ("a clock set back keeps old votes", Part(MonotonicClockSteps), "hanging host", 253),
     ("votes count ten minutes too long", Number(|it| it.window_slack = secs(610)), "votes", 36),
     ("a long re-check never fits its budget", Part(LongRechecksDropped), "monitor show", 11),
     ("a restart forgets which regions recovered", Part(RecoveryNotStored), "not waited for", 159),

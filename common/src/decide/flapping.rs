@@ -35,8 +35,17 @@ impl Flapping {
 }
 
 impl MonitorState {
-    /// Counts an opening or a change of scope.
+    /// Sets whether the next inputs fall within a maintenance window.
+    #[doc(hidden)]
+    pub const fn set_in_maintenance(&mut self, is_in_maintenance: bool) {
+        self.is_in_maintenance = is_in_maintenance;
+    }
+
+    /// Counts an opening or a change of scope, unless it is planned.
     pub(super) fn count_change(&mut self, now: Time) {
+        if self.is_in_maintenance {
+            return;
+        }
         let changes = &mut self.durable.flapping.changes;
         changes.push(now);
         if changes.len() > self.rules.constants.flap_changes {
@@ -114,7 +123,9 @@ impl MonitorState {
     /// When to say that it went down again and stayed so: "up for now" must not be the last word on an outage.
     pub(super) fn relapse_due_at(&self) -> Option<Time> {
         let flapping = &self.durable.flapping;
-        let (told_at, &down_at) = flapping.told_at.zip(flapping.changes.last())?;
+        let (told_at, &counted_at) = flapping.told_at.zip(flapping.changes.last())?;
+        // A relapse during maintenance is not counted.
+        let down_at = counted_at.max(self.incident()?.failing_since());
         let last_word = self
             .incident()?
             .transitions

@@ -100,6 +100,7 @@ pub struct MonitorState {
     /// What started up to here was decided on before the start; applied again, it changes nothing.
     settled: Time,
     is_replaying: bool,
+    is_in_maintenance: bool,
     /// What is durable changed without a transition.
     unsaved: bool,
     reason_changes: current::ReasonChanges,
@@ -193,6 +194,7 @@ impl MonitorState {
             unsaved: monitor.paused && durable.said.is_none(),
             durable: durable.map_incident(Box::new),
             is_replaying: false,
+            is_in_maintenance: false,
             has_requested_votes: false,
             reason_changes: current::ReasonChanges::NONE,
             pending_change: None,

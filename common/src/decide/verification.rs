@@ -1,4 +1,4 @@
-//! Checks on request, for dependencies: is an ancestor down too, and is a dependent still down?
+//! Checks on request, to find out whether an ancestor is down too, or whether a held outage still lasts.
 //!
 //! A verification requests checks from all agents and completes once their results settle the
 //! question, or at a deadline. It decides nothing: a failed check starts an ordinary
@@ -12,6 +12,8 @@ use super::rules::{self, SPACING};
 use super::voter::{Streak, Vote, Voter};
 use super::{Activity, Effect, MonitorState, Status, WARM_UP};
 use crate::id::AgentId;
+use crate::monitor::Monitor;
+use crate::notify::hold;
 use crate::result::{CheckResult, Run};
 use crate::time::Time;
 
@@ -99,6 +101,50 @@ impl MonitorState {
             Status::Unknown => self.votes_reset_at.map_or(Time::EPOCH, |at| at + WARM_UP),
             Status::Up | Status::Degraded | Status::Down | Status::Paused => Time::FAR_FUTURE,
         }
+    }
+
+    /// What the checks that started at `since` or later show about the open incident.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn checks_since(&self, since: Time) -> hold::Checks {
+        let Some(incident) = self.incident() else {
+            return hold::Checks::Passing;
+        };
+        if incident.up_since().is_some() || self.refuted_since.is_some() {
+            return hold::Checks::Passing;
+        }
+        let down = self.voters.iter().filter(|it| it.vote == Some(Vote::Down));
+        let failures = down.map(|it| {
+            it.streak
+                .as_ref()
+                .filter(|it| it.is_down())
+                .map(|it| it.started)
+        });
+        let decided_at = incident.last_scoped().map(|it| it.at);
+        let failed_at = failures.min().flatten().max(decided_at);
+        match self.verified_at() >= since || failed_at >= Some(since) {
+            true => hold::Checks::Failing,
+            false => hold::Checks::Outdated,
+        }
+    }
+
+    /// The start of the last check that passed before the failure of the open incident.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn passed_at(&self, monitor: &Monitor) -> Option<Time> {
+        let failed_at = self.incident()?.failing_since();
+        let streaks = self.voters.iter().filter_map(|it| it.streak.as_ref());
+        let passed = streaks.filter_map(|it| {
+            if it.is_down() {
+                it.other
+            } else {
+                Some(it.started)
+            }
+        });
+        // A restart loses the results. A failed check in the previous interval would have started the incident.
+        let presumed =
+            Some(failed_at - monitor.spec.interval).filter(|at| *at >= monitor.created_at);
+        passed.filter(|at| *at <= failed_at).max().or(presumed)
     }
 
     pub(super) fn request_verification(&mut self, since: Time) {

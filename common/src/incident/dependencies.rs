@@ -62,6 +62,27 @@ pub enum HoldPhase {
 }
 
 impl Hold {
+    /// Records that an ancestor's outage holds nothing, because the dependent passed a check at this time.
+    /// Votes are not stored, so a restart would otherwise lose that fact.
+    pub(crate) const fn unrelated(ancestor: MonitorId, name: String, passed_at: Time) -> Self {
+        Self {
+            ancestor,
+            name,
+            channels: BTreeSet::new(),
+            escalation: BTreeSet::new(),
+            phase: HoldPhase::Released(passed_at),
+            interruptions: 0,
+        }
+    }
+
+    /// The time that was given to [`Self::unrelated`].
+    pub(crate) fn passed_at(&self) -> Option<Time> {
+        let HoldPhase::Released(at) = self.phase else {
+            return None;
+        };
+        (self.channels.is_empty() && self.escalation.is_empty()).then_some(at)
+    }
+
     /// Whether it still holds notifications, provided that the incident is open.
     #[must_use]
     pub const fn is_active(&self) -> bool {

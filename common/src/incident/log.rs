@@ -38,6 +38,14 @@ pub enum ActionKind {
 }
 
 impl ActionKind {
+    /// Whether it would add nothing to this incident.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_redundant(&self, incident: &Incident) -> bool {
+        incident.status == IncidentStatus::Acknowledged
+            && matches!(self, Self::Acknowledge(note) if note.is_empty())
+    }
+
     /// Its word in the audit log.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {

@@ -250,6 +250,13 @@ impl Incident {
         self.up_spans.since.filter(|_| self.is_open())
     }
 
+    /// The start of the current failure: that of the incident, of its scope, or of a relapse during flapping.
+    pub(crate) fn failing_since(&self) -> Time {
+        let scoped = self.last_scoped().and_then(|it| it.since);
+        let relapsed = self.up_spans.ended.last().map(|&(_, at)| at);
+        scoped.max(relapsed).unwrap_or(self.started_at)
+    }
+
     /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
     #[must_use]
     pub fn up_duration(&self) -> Option<Duration> {

@@ -1,8 +1,8 @@
 //! Holds the notifications of a monitor or heartbeat while one of its ancestors is down.
 //!
 //! # The rules
-//! - Holding is per channel. A channel is held only if it receives the ancestor's incident
-//!   ([`Outage`]), so a dependency never hides an outage from it.
+//! - Holding is per channel. [`coverage`] selects the channels for which the ancestor's alert is a substitute.
+//! - A dependent that still passed a check [`RELATED_WITHIN`] into the outage has an outage of its own.
 //! - A new failure first waits for confirmation checks of all ancestors that are not known to be down.
 //! - After the ancestor recovers, the dependent gets a grace period and is then checked again. If the
 //!   ancestor stops holding for another reason, there is no grace period.
@@ -17,11 +17,13 @@ use std::time::Duration;
 use crate::decide::Constants;
 use crate::id::{ChannelId, MonitorId};
 use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
-use crate::notify::matching::StepPick;
+use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::silenced::later;
 use crate::time::Time;
 
+#[doc(hidden)]
+pub mod coverage;
+mod grace;
 mod outage;
 
 pub use outage::Outage;
@@ -30,8 +32,8 @@ pub use outage::Outage;
 pub const INTERRUPTIONS_MAX: u32 = 2;
 /// Failures this close together share a round of confirmation checks.
 const COALESCE: Duration = Duration::from_secs(1);
-/// A held row is evaluated as soon as its hold changes. This interval is only a safeguard.
-const REEVALUATE_AFTER: Duration = Duration::from_mins(10);
+/// How long an ancestor's outage may take to affect its dependents.
+const RELATED_WITHIN: Duration = Duration::from_mins(1);
 /// Starts the `last_error` of a held row.
 pub(super) const HELD_BY: &str = "held by dependency ";
 
@@ -87,6 +89,68 @@ impl fmt::Display for Holder<'_> {
     }
 }
 
+/// The checks or pings of a dependent.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Observed {
+    /// The last success before its current failure, if known.
+    pub passed_at: Option<Time>,
+    /// See [`update`].
+    pub verified_at: Option<Time>,
+}
+
+/// Limits the outage of each ancestor, given with its incident, to what it covers, and then calls [`update`].
+#[doc(hidden)]
+#[must_use]
+pub fn evaluate<'a>(
+    incident: &Incident,
+    observed: Observed,
+    ancestors: impl Iterator<Item = (&'a Ancestor, Option<&'a Incident>)>,
+    routing: &Routing,
+    constants: &Constants,
+    now: Time,
+) -> Update {
+    let holds = incident.scheduled.dependencies.holds.iter();
+    let passed_at = holds
+        .filter_map(Hold::passed_at)
+        .chain(observed.passed_at)
+        .max();
+    let (mut covering, mut unrelated) = (Vec::new(), Vec::new());
+    for (ancestor, cause) in ancestors {
+        let mut ancestor = ancestor.clone();
+        if let (Some(outage), Some(cause)) = (&mut ancestor.outage, cause) {
+            coverage::limit(
+                outage,
+                cause,
+                &coverage::Dependent::of(incident),
+                routing,
+                now,
+            );
+            if let Some(at) = passed_at.filter(|at| outage.is_ongoing() && is_unrelated(cause, *at))
+            {
+                unrelated.push(Hold::unrelated(ancestor.id, ancestor.name.clone(), at));
+            }
+        }
+        covering.push(ancestor);
+    }
+    let covering: Vec<&Ancestor> = covering.iter().collect();
+    let mut result = update(incident, &covering, observed.verified_at, constants, now);
+    let holds = &mut result.dependencies.holds;
+    holds.retain(|hold| unrelated.iter().all(|it| it.ancestor != hold.ancestor));
+    holds.extend(unrelated);
+    result
+}
+
+/// Whether an ancestor's incident is too old to explain the failure of a dependent that passed at this time.
+#[doc(hidden)]
+#[must_use]
+pub fn is_unrelated(ancestor: &Incident, passed_at: Time) -> bool {
+    let opened_at = ancestor
+        .last_scoped()
+        .map_or(ancestor.decided_at, |it| it.at);
+    passed_at >= opened_at.max(ancestor.failing_since()) + RELATED_WITHIN
+}
+
 /// Brings the record of an open incident up to date. Call it before planning any notification of the
 /// incident, when an ancestor changes, and as time passes.
 ///
@@ -115,14 +179,14 @@ pub fn update(
         let known = place.map(|place| former.remove(place));
         if let Some(mut hold) = known.or_else(|| dependent.new_hold(ancestor)) {
             hold.name.clone_from(&ancestor.name);
-            dependent.advance(&mut hold, ancestor.outage.as_ref());
-            record.holds.push(hold);
+            record
+                .holds
+                .extend(dependent.advance(hold, ancestor.outage.as_ref()));
         }
     }
     // These are no longer ancestors.
-    for mut hold in former {
-        dependent.advance(&mut hold, None);
-        record.holds.push(hold);
+    for hold in former {
+        record.holds.extend(dependent.advance(hold, None));
     }
     Update {
         dependencies: record,
@@ -177,15 +241,20 @@ struct Dependent<'a> {
 }
 
 impl Dependent<'_> {
+    fn grace_end(&self, recovered_at: Time) -> Time {
+        grace::end(self.incident, recovered_at, self.grace)
+    }
+
     fn new_hold(&self, ancestor: &Ancestor) -> Option<Hold> {
         let outage = ancestor.outage.as_ref().filter(|it| it.has_channels())?;
         let phase = match outage.recovered_at {
             None => HoldPhase::Down,
             // The failure began during the outage, but took longer to confirm.
             Some(at)
-                if self.incident.started_at < at && (at..at + self.grace).contains(&self.now) =>
+                if self.incident.started_at < at
+                    && (at..self.grace_end(at)).contains(&self.now) =>
             {
-                HoldPhase::Grace(at + self.grace)
+                HoldPhase::Grace(self.grace_end(at))
             }
             Some(_) => return None,
         };
@@ -199,9 +268,9 @@ impl Dependent<'_> {
         })
     }
 
-    /// Moves a hold through all phases that are over.
-    fn advance(&mut self, hold: &mut Hold, outage: Option<&Outage>) {
-        let now = self.now;
+    /// Moves a hold through all phases that are over. Returns `None` if it has lost its last channel.
+    fn advance(&mut self, mut hold: Hold, outage: Option<&Outage>) -> Option<Hold> {
+        let (now, before) = (self.now, hold.phase);
         let is_up = self.incident.up_since().is_some();
         if is_up {
             hold.interruptions = 0;
@@ -215,20 +284,22 @@ impl Dependent<'_> {
                 hold.phase = HoldPhase::Down;
                 hold.channels.clone_from(&outage.channels);
                 hold.escalation.clone_from(&outage.escalation);
-                return;
+                return Some(hold);
             }
         }
         if hold.phase == HoldPhase::Down {
             self.recheck = true;
             hold.phase = match outage.and_then(|it| it.recovered_at) {
-                Some(_) => HoldPhase::Grace(now + self.grace),
+                Some(_) => HoldPhase::Grace(self.grace_end(now)),
                 None => HoldPhase::Recheck(now),
             };
         }
         // The limits on `until` and `since` apply if the clock was set back.
         if let HoldPhase::Grace(until) = hold.phase {
             hold.phase = match now < until {
-                true => HoldPhase::Grace(until.min(now + self.grace)),
+                true => {
+                    HoldPhase::Grace(until.min(now + grace::longest(self.incident, self.grace)))
+                }
                 false => HoldPhase::Recheck(now),
             };
         }
@@ -242,6 +313,13 @@ impl Dependent<'_> {
                 false => HoldPhase::Recheck(since),
             };
         }
+        // An escalation step that the ancestor never reached returns to the dependent's own schedule.
+        if hold.phase != before && !matches!(hold.phase, HoldPhase::Recheck(_)) {
+            hold.escalation
+                .retain(|to| outage.is_some_and(|it| it.escalation.contains(to)));
+            return (!(hold.channels.is_empty() && hold.escalation.is_empty())).then_some(hold);
+        }
+        Some(hold)
     }
 }
 
@@ -251,7 +329,11 @@ pub fn holder(incident: &Incident, channel: ChannelId, kind: Kind) -> Option<Hol
     holder_in(&incident.scheduled.dependencies, channel, kind)
 }
 
-fn holder_in(record: &Dependencies, channel: ChannelId, kind: Kind) -> Option<Holder<'_>> {
+pub(super) fn holder_in(
+    record: &Dependencies,
+    channel: ChannelId,
+    kind: Kind,
+) -> Option<Holder<'_>> {
     let mut active = record.holds.iter().filter(|hold| hold.is_active());
     let hold = active.find(|hold| covers(hold, channel, kind));
     let down = hold.map(|hold| (&hold.name, false));
@@ -270,13 +352,28 @@ fn covers(hold: &Hold, channel: ChannelId, kind: Kind) -> bool {
 /// Whether replacing the incident's record with `record` ends or changes the hold on a waiting row.
 #[must_use]
 pub fn affects_held_rows(incident: &Incident, record: &Dependencies) -> bool {
-    incident.scheduled.rows.iter().any(|row| {
-        let kind = match row.kind {
-            ScheduledKind::Held => Kind::Opening,
-            ScheduledKind::Step | ScheduledKind::Reminder(_) => Kind::FollowUp,
-        };
-        let before = holder(incident, row.channel, kind);
-        before.is_some() && before != holder_in(record, row.channel, kind)
+    waiting(incident).any(|(channel, kind)| {
+        let before = holder(incident, channel, kind);
+        before.is_some() && before != holder_in(record, channel, kind)
+    })
+}
+
+/// Whether a held notification would be sent if the selected ancestors stopped holding it.
+#[doc(hidden)]
+#[must_use]
+pub fn is_released_without(incident: &Incident, is_selected: impl Fn(MonitorId) -> bool) -> bool {
+    let mut record = incident.scheduled.dependencies.clone();
+    record.holds.retain(|hold| !is_selected(hold.ancestor));
+    incident.acknowledged_by.is_none()
+        && waiting(incident).any(|(channel, kind)| {
+            holder(incident, channel, kind).is_some() && holder_in(&record, channel, kind).is_none()
+        })
+}
+
+fn waiting(incident: &Incident) -> impl Iterator<Item = (ChannelId, Kind)> {
+    incident.scheduled.rows.iter().map(|row| match row.kind {
+        ScheduledKind::Held => (row.channel, Kind::Opening),
+        ScheduledKind::Step | ScheduledKind::Reminder(_) => (row.channel, Kind::FollowUp),
     })
 }
 
@@ -299,31 +396,15 @@ pub fn undelivered(incident: &Incident, row: &Row) -> Option<Dependencies> {
     record.undelivered.insert(row.channel).then_some(record)
 }
 
-/// When the last hold ended that delayed an escalation step or the first notification of its route.
-pub(super) fn released_at(incident: &Incident, step: &StepPick<'_>) -> Option<Time> {
-    let delayed = |hold: &&Hold| {
-        covers(hold, step.channel, Kind::FollowUp)
-            || step.route.to.iter().any(|to| hold.channels.contains(to))
-    };
+/// When the last hold on an escalation step to this channel ended.
+pub(super) fn released_at(incident: &Incident, channel: ChannelId) -> Option<Time> {
+    let delayed = |hold: &&Hold| covers(hold, channel, Kind::FollowUp);
     let holds = incident.scheduled.dependencies.holds.iter();
     let releases = holds.filter(delayed).filter_map(|hold| match hold.phase {
         HoldPhase::Released(at) => Some(at),
         HoldPhase::Down | HoldPhase::Grace(_) | HoldPhase::Recheck(_) => None,
     });
     releases.max()
-}
-
-/// Makes a row wait for an ancestor.
-pub(super) fn hold(row: Row, by: Holder<'_>, now: Time) -> Row {
-    let purpose = match row.purpose {
-        Purpose::Notice => Purpose::Held,
-        Purpose::Fallback(_) | Purpose::Step | Purpose::Held | Purpose::Reminder(_) => row.purpose,
-    };
-    Row {
-        purpose,
-        last_error: by.to_string(),
-        ..later(row, now + REEVALUATE_AFTER)
-    }
 }
 
 #[cfg(test)]

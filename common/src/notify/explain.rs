@@ -13,7 +13,7 @@ use crate::monitor::{Monitor, Severity};
 use crate::notify::channel::{Route, event};
 use crate::notify::matching::{About, Case, Mismatch, Picker, asks_for, joined, mismatches, picks};
 use crate::notify::routing::Routing;
-use crate::notify::steps;
+use crate::notify::{steps, warnings};
 
 /// What becomes of a monitor's incidents of one scope.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -126,34 +126,33 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
         Some(_) => event::DOMAIN_EXPIRING,
         None => event::CERTIFICATE_EXPIRING,
     });
-    let of = |word| Case {
-        severity: spec.severity.lower(),
-        scope: Scope::Global,
-        about: About::Monitor {
-            name: spec.name.as_str(),
-            labels: &spec.labels,
-        },
-        warning: Some(word),
+    let of = |word| {
+        let case = Case {
+            warning: Some(word),
+            ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
+        };
+        let mut explanation = of_case(&case, &spec.notify, routing);
+        for heard in at_once(warnings::outage_routes(&case, spec, routing), routing) {
+            explanation
+                .passed
+                .retain(|it| !heard.by.contains(&By::Route(it.route)));
+            if !spec.notify.contains(&heard.channel) {
+                explanation.heard.push(Heard {
+                    events: Vec::new(),
+                    ..heard
+                });
+            }
+        }
+        explanation
     };
-    let cases = slow.into_iter().chain(expiring).map(of);
-    cases
-        .map(|case| of_case(&case, &spec.notify, routing))
-        .collect()
+    slow.into_iter().chain(expiring).map(of).collect()
 }
 
 /// Explains a heartbeat's incidents: all of them are global.
 #[must_use]
 pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explanation> {
     let spec = &heartbeat.spec;
-    let case = Case {
-        severity: spec.severity,
-        scope: Scope::Global,
-        about: About::Monitor {
-            name: spec.name.as_str(),
-            labels: &spec.labels,
-        },
-        warning: None,
-    };
+    let case = Case::outage(&spec.name, &spec.labels, spec.severity);
     vec![of_case(&case, &spec.notify, routing)]
 }
 
@@ -168,7 +167,7 @@ pub fn explain_incident(
 }
 
 fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
-    let mut heard = at_once(case, notify, routing);
+    let mut heard = at_once(picks(case, notify, routing), routing);
     if case.warning.is_none() {
         heard.extend(later(case, &heard, routing));
     }
@@ -193,9 +192,9 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     }
 }
 
-fn at_once(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Vec<Heard> {
+fn at_once(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard> {
     let mut heard: Vec<Heard> = Vec::new();
-    for (channel, picker) in picks(case, notify, routing) {
+    for (channel, picker) in picks {
         if !routing.channels.contains_key(&channel) {
             continue;
         }

@@ -51,6 +51,23 @@ pub enum About<'a> {
 }
 
 impl<'a> Case<'a> {
+    /// A global incident of a monitor or heartbeat.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outage(
+        name: &'a Name,
+        labels: &'a BTreeMap<String, String>,
+        severity: Severity,
+    ) -> Self {
+        let name = name.as_str();
+        Self {
+            severity,
+            scope: Scope::Global,
+            about: About::Monitor { name, labels },
+            warning: None,
+        }
+    }
+
     /// An incident as it stands.
     #[must_use]
     pub const fn of(incident: &'a Incident) -> Self {
@@ -231,19 +248,9 @@ pub fn concerns(
     labels: &BTreeMap<String, String>,
     severity: Severity,
 ) -> bool {
-    let about = About::Monitor {
-        name: name.as_str(),
-        labels,
-    };
-    let case = |severity| Case {
-        severity,
-        scope: Scope::Global,
-        about,
-        warning: None,
-    };
     [severity, severity.lower()]
         .into_iter()
-        .any(|severity| silence_takes(silence, &case(severity)))
+        .any(|severity| silence_takes(silence, &Case::outage(name, labels, severity)))
 }
 
 fn silence_takes(silence: &Silence, case: &Case<'_>) -> bool {

@@ -1,12 +1,9 @@
-//! Notifications: who is told what, when, and what becomes of each message.
+//! Notifications: which channels are notified, when, and with what text. This module does no I/O.
 //!
-//! A transition is turned into outbox rows by [`plan`], in its own commit, with the channels that
-//! [`matching`] finds; a row freezes the webhook's [`body`], from which a [`message`] to people is
-//! rendered, in the form that its [`service`] takes; [`delivery`] decides when which row is tried,
-//! and what follows from its answer. Who hears of it later when nobody takes it is decided by [`steps`];
-//! [`explain`] says who would hear, and why, and [`unheard`] of what nobody would. Who is told of what
-//! is no outage yet is decided by [`warnings`], what waits in a silence by [`silenced`], what is said again by
-//! [`reminders`], and what waits for an ancestor by [`dependencies`]. Sockets and stores are the coordinator's.
+//! [`plan`] turns a transition into outbox rows for the channels that [`matching`] selects. [`steps`],
+//! [`reminders`] and [`warnings`] create the other rows, and `hold` decides whether a row must wait. A row
+//! stores the webhook [`body`], from which the [`message`] for each [`service`] is rendered. [`delivery`]
+//! schedules the attempts. [`explain`], [`unheard`] and `gaps` report what the configuration would do.
 
 pub mod ack;
 pub mod body;
@@ -16,6 +13,10 @@ pub mod delivery;
 pub mod dependencies;
 pub mod email;
 pub mod explain;
+#[doc(hidden)]
+pub mod gaps;
+#[doc(hidden)]
+pub mod hold;
 pub mod marker;
 pub mod matching;
 pub mod message;

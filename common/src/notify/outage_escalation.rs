@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::id::RouteId;
-use crate::incident::Scope;
 use crate::monitor::MonitorSpec;
 use crate::notify::channel::{Route, event};
-use crate::notify::matching::{About, Case, asks_for, mismatches, silenced};
+use crate::notify::hold::Reason;
+use crate::notify::matching::{Case, asks_for, mismatches, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::Row;
-use crate::notify::silenced::{later, put_off};
+use crate::notify::silenced::later;
 use crate::time::Time;
 
 /// How long a row waits if all monitors are passing, but not yet long enough to resolve the incident.
@@ -21,15 +21,7 @@ const RECOVERY_DELAY: Duration = Duration::from_secs(5);
 /// The global incident that a monitor would have with a quorum.
 #[must_use]
 pub fn case(spec: &MonitorSpec) -> Case<'_> {
-    Case {
-        severity: spec.severity,
-        scope: Scope::Global,
-        about: About::Monitor {
-            name: spec.name.as_str(),
-            labels: &spec.labels,
-        },
-        warning: None,
-    }
+    Case::outage(&spec.name, &spec.labels, spec.severity)
 }
 
 /// The routes with escalation steps or reminders for a monitor.
@@ -74,7 +66,7 @@ pub fn postponed(row: &Row, failing: &[&MonitorSpec], routing: &Routing, now: Ti
         .map(|it| silenced(&case(it), Some(row.channel), routing, now));
     let silences: Vec<_> = silences.collect::<Option<_>>()?;
     Some(match silences.into_iter().min_by_key(|by| by.until) {
-        Some(by) => put_off(row.clone(), by),
+        Some(by) => Reason::Silence(by).hold(row.clone(), now),
         None => later(row.clone(), now + RECOVERY_DELAY),
     })
 }

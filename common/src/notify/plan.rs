@@ -15,7 +15,7 @@
 //!   never to the channel whose own failure they tell.
 //! - A channel gets a transition once, however many routes pick it.
 //! - A transition that changes the scope also makes the rows of the steps ([`steps`]) and the
-//!   [`reminders`]: they wait. So does what is [`silenced`] or held by [`dependencies`].
+//!   [`reminders`]: they wait. So does a row that is on [`hold`].
 //!
 //! # What this module does not do
 //! It sends nothing and knows no attempts: [`crate::notify::delivery`] does. That widening voids
@@ -29,7 +29,8 @@ use crate::identity::notification_key;
 use crate::incident::{Incident, NotifiedChannel, Subject, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
-use crate::notify::dependencies::{self, Kind};
+use crate::notify::dependencies::Kind;
+use crate::notify::hold::{self, Reason};
 use crate::notify::matching::{Case, Picker, asks_for, extended, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
@@ -90,8 +91,7 @@ pub fn plan(
             let undelivered = &mut incident.scheduled.dependencies.undelivered;
             undelivered.remove(&row.channel);
         }
-        apply_silences(row, incident, kind, routing, now);
-        apply_dependencies(row, incident, kind, now);
+        apply_holds(row, incident, kind, routing, now);
         if row.is_waiting() && row.event == "incident.opened" {
             // The channel has not been notified after all.
             incident.told.retain(|told| told.channel != row.channel);
@@ -123,7 +123,7 @@ pub fn plan(
 }
 
 /// Holds or suppresses a new row by the table of [`silenced`].
-fn apply_silences(
+fn apply_holds(
     row: &mut Row,
     incident: &Incident,
     kind: TransitionKind,
@@ -146,25 +146,17 @@ fn apply_silences(
     };
     let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
     row.fallback = row.fallback.filter(|to| silence_of(*to).is_none());
-    let Some(by) = silence_of(row.channel) else {
-        return;
-    };
-    *row = silenced::hold(row.clone(), by);
-    if !is_opening(row, kind) {
+    if is_opening(row, kind) {
+        if let Some(reason) =
+            hold::while_failing(incident, (row.channel, Kind::Opening), routing, now)
+        {
+            *row = reason.hold(row.clone(), now);
+        }
+    } else if let Some(by) = silence_of(row.channel) {
         *row = silenced::withdraw(
-            row.clone(),
+            Reason::Silence(by).hold(row.clone(), now),
             "this type of notification is not sent after a silence",
         );
-    }
-}
-
-/// Holds a new row if an ancestor covers its channel and no silence has claimed it.
-fn apply_dependencies(row: &mut Row, incident: &Incident, kind: TransitionKind, now: Time) {
-    if row.purpose == Purpose::Notice
-        && is_opening(row, kind)
-        && let Some(by) = dependencies::holder(incident, row.channel, Kind::Opening)
-    {
-        *row = dependencies::hold(row.clone(), by, now);
     }
 }
 

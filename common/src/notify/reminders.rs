@@ -11,11 +11,12 @@ use crate::id::ChannelId;
 use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus, Subject};
 use crate::notify::body::Body;
-use crate::notify::dependencies::{self, Kind};
-use crate::notify::matching::{Case, reminds_after, silenced};
+use crate::notify::dependencies::Kind;
+use crate::notify::hold;
+use crate::notify::matching::{Case, reminds_after};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::silenced::{put_off, release};
+use crate::notify::silenced::release;
 use crate::notify::steps::withdraw;
 use crate::time::Time;
 
@@ -93,11 +94,8 @@ pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) 
     if reminds_after(&case, row.channel, routing).is_none() {
         return withdraw(row, "no matching route has reminders enabled");
     }
-    if let Some(by) = silenced(&case, Some(row.channel), routing, now) {
-        return put_off(row, by);
-    }
-    match dependencies::holder(incident, row.channel, Kind::FollowUp) {
-        Some(by) => dependencies::hold(row, by, now),
+    match hold::while_failing(incident, (row.channel, Kind::FollowUp), routing, now) {
+        Some(reason) => reason.hold(row, now),
         None => release(row, &body, routing, now),
     }
 }

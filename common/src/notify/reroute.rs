@@ -21,12 +21,12 @@ use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
-use crate::notify::dependencies::{self, Kind};
-use crate::notify::matching::{Case, Picker, asks_for, picks, silenced};
+use crate::notify::dependencies::Kind;
+use crate::notify::matching::{Case, Picker, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::silenced::{hold, release};
-use crate::notify::{plan, reminders, steps};
+use crate::notify::silenced::release;
+use crate::notify::{hold, plan, reminders, steps};
 use crate::time::Time;
 
 const OPENED: &str = "incident.opened";
@@ -176,12 +176,9 @@ fn openings(
             ..new_row(incident, seq, channel, Purpose::Notice, routing, now)
         };
         let mut row = release(row, &body, routing, now);
-        if let Some(by) = silenced(&Case::of(incident), Some(channel), routing, now) {
-            rows.push(hold(row, by));
-            continue;
-        }
-        if let Some(by) = dependencies::holder(incident, channel, Kind::Opening) {
-            rows.push(dependencies::hold(row, by, now));
+        if let Some(reason) = hold::while_failing(incident, (channel, Kind::Opening), routing, now)
+        {
+            rows.push(reason.hold(row, now));
             continue;
         }
         steps::tell(incident, channel, events.clone());
@@ -255,8 +252,7 @@ fn is_needed(row: &Row, incident: &Incident, routing: &Routing, now: Time) -> bo
     let known = incident.scheduled.find(row.channel, is_reminder);
     known.is_none_or(|known| {
         row.next_at + REPLACE_MARGIN <= known.due
-            && silenced(&Case::of(incident), Some(row.channel), routing, now).is_none()
-            && dependencies::holder(incident, row.channel, Kind::FollowUp).is_none()
+            && hold::while_failing(incident, (row.channel, Kind::FollowUp), routing, now).is_none()
     })
 }
 

@@ -16,20 +16,12 @@ use crate::id::ChannelId;
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
-use crate::notify::dependencies::{self, Kind};
-use crate::notify::matching::{Case, Silenced, asks_for, silenced};
+use crate::notify::dependencies::Kind;
+use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState};
-use crate::notify::{plan, reminders, reroute, steps};
+use crate::notify::{hold, plan, reminders, reroute, steps};
 use crate::time::Time;
-
-/// A row that waits until a time, because of a silence.
-pub(super) fn put_off(row: Row, by: Silenced<'_>) -> Row {
-    Row {
-        last_error: format!("held by {}", by.silence),
-        ..later(row, by.until)
-    }
-}
 
 /// A row that waits until a time. That is never the time that it had: by it the outbox tells an answer
 /// from the row as it was.
@@ -40,14 +32,6 @@ pub(super) fn later(row: Row, due: Time) -> Row {
         due
     };
     Row { next_at, ..row }
-}
-
-/// A new row, held.
-pub(super) fn hold(row: Row, by: Silenced<'_>) -> Row {
-    Row {
-        purpose: Purpose::Held,
-        ..put_off(row, by)
-    }
 }
 
 /// A row that has waited, to be sent now.
@@ -78,7 +62,7 @@ pub fn withdraw(row: Row, why: &str) -> Row {
 #[must_use]
 pub fn over(row: Row) -> Row {
     match row.purpose {
-        _ if row.is_held_by_dependency() => {
+        _ if row.is_held_by_dependency() || row.last_error == hold::PASSING => {
             withdraw(row, "the incident was resolved before the hold ended")
         }
         Purpose::Held => withdraw(row, "the problem ended before the silence did"),
@@ -122,7 +106,7 @@ pub fn decide(
     rows
 }
 
-/// Asks the incident, then the silences, then the dependencies, then the routes, then their steps.
+/// Cancels, holds or releases a held opening.
 fn fire(
     mut row: Row,
     incident: &mut Incident,
@@ -130,7 +114,7 @@ fn fire(
     routing: &Routing,
     now: Time,
 ) -> Row {
-    let during = match row.is_held_by_dependency() {
+    let during = match row.is_held_by_dependency() || row.last_error == hold::PASSING {
         true => "before the hold ended",
         false => "during the silence",
     };
@@ -146,11 +130,9 @@ fn fire(
     else {
         return withdraw(row, &format!("the incident's scope changed {during}"));
     };
-    if let Some(by) = silenced(&Case::of(incident), Some(row.channel), routing, now) {
-        return put_off(row, by);
-    }
-    if let Some(by) = dependencies::holder(incident, row.channel, Kind::Opening) {
-        return dependencies::hold(row, by, now);
+    if let Some(reason) = hold::while_failing(incident, (row.channel, Kind::Opening), routing, now)
+    {
+        return reason.hold(row, now);
     }
     let mut picked = plan::picked(incident, notify, routing);
     picked.retain(|_, events| asks_for(events, event::OPENED));

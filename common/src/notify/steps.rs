@@ -29,10 +29,11 @@ use crate::incident::{
 use crate::notify::body::{Body, Seconds, StepPart};
 use crate::notify::channel::{Step, event};
 use crate::notify::dependencies::{self, Kind};
+use crate::notify::hold;
 use crate::notify::matching::{About, Case, StepPick, asks_for, extended, joined, silenced, steps};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
-use crate::notify::silenced::{later, put_off, release};
+use crate::notify::silenced::{later, release};
 use crate::problem::Problems;
 use crate::time::Time;
 
@@ -185,12 +186,9 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     let (Some(due), Some(wanted)) = (due, wanted) else {
         return withdraw(row, NO_ROUTE);
     };
-    let case = Case::of(incident);
-    if let Some(by) = silenced(&case, Some(row.channel), routing, now) {
-        return put_off(row, by);
-    }
-    if let Some(by) = dependencies::holder(incident, row.channel, Kind::FollowUp) {
-        return dependencies::hold(row, by, now);
+    if let Some(reason) = hold::while_failing(incident, (row.channel, Kind::FollowUp), routing, now)
+    {
+        return reason.hold(row, now);
     }
     if due > now {
         row.last_error.clear();
@@ -211,14 +209,14 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
 }
 
 /// When a step is due. Nobody can acknowledge an incident before being notified, so
-/// the delay counts from the end of a silence that covers all channels, or of a dependency's hold.
+/// the delay counts from the end of a silence that covers all channels, or of a hold on the step's channel.
 pub(super) fn due_at(
     incident: &Incident,
     step: &StepPick<'_>,
     routing: &Routing,
     now: Time,
 ) -> Option<Time> {
-    let released_at = dependencies::released_at(incident, step);
+    let released_at = dependencies::released_at(incident, step.channel);
     let mut from = beginning(incident)?
         .at
         .max(released_at.unwrap_or(Time::EPOCH));
@@ -315,7 +313,7 @@ const fn first_event(incident: &Incident) -> &'static str {
 }
 
 /// The transition that steps count from.
-fn beginning(incident: &Incident) -> Option<&Transition> {
+pub(super) fn beginning(incident: &Incident) -> Option<&Transition> {
     let mut newest_first = incident.transitions.iter().rev();
     newest_first.find(|t| matches!(t.kind, TransitionKind::Opened | TransitionKind::Widened))
 }

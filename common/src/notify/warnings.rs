@@ -3,6 +3,7 @@
 //! # The rules
 //! - Routes take warnings by their `event` list: without one, all. A warning counts as global, and its
 //!   severity is its own. The monitor's `notify`, and where nothing picks every channel, get them too.
+//! - An expiry warning that matches no route goes to the channels of the monitor's outages.
 //! - Whoever was told that answers are slow is told that they are fast again, whatever routes say by
 //!   then, and nobody else is.
 //! - Steps know nothing of warnings: nobody has to acknowledge them.
@@ -16,10 +17,12 @@ use crate::identity::notification_key;
 use crate::incident::Scope;
 use crate::monitor::MonitorSpec;
 use crate::notify::body::Body;
-use crate::notify::matching::{About, Case, asks_for, picks, silenced};
+use crate::notify::channel::event;
+use crate::notify::hold::Reason;
+use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::silenced::{hold, later, put_off, release, withdraw};
+use crate::notify::silenced::{later, release, withdraw};
 use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
 
@@ -53,7 +56,7 @@ pub fn plan(
             ..Row::new(ids(), key, (subject.clone(), seq), channel, warning.at)
         };
         match silence_of(channel) {
-            Some(by) => hold(row, by),
+            Some(by) => Reason::Silence(by).hold(row, warning.at),
             None => Row {
                 fallback: row.fallback.filter(|to| silence_of(*to).is_none()),
                 ..row
@@ -61,6 +64,35 @@ pub fn plan(
         }
     };
     channels.iter().map(row).collect()
+}
+
+/// The `notify` argument of [`plan`]: the channels that receive a warning without a matching route.
+#[doc(hidden)]
+#[must_use]
+pub fn direct_channels(warning: &Warning, spec: &MonitorSpec, routing: &Routing) -> Vec<ChannelId> {
+    let inherited = outage_routes(&case(warning), spec, routing).into_iter();
+    inherited
+        .map(|(channel, _)| channel)
+        .chain(spec.notify.iter().copied())
+        .collect()
+}
+
+/// The routes of the monitor's outages, if `warning` is an expiry warning that matches no route.
+pub(super) fn outage_routes<'a>(
+    warning: &Case<'_>,
+    spec: &MonitorSpec,
+    routing: &'a Routing,
+) -> Vec<(ChannelId, Picker<'a>)> {
+    if warning.warning == Some(event::DEGRADED) || !picks(warning, &[], routing).is_empty() {
+        return Vec::new();
+    }
+    let mut routes = picks(
+        &Case::outage(&spec.name, &spec.labels, spec.severity),
+        &[],
+        routing,
+    );
+    routes.retain(|(_, by)| asks_for(by.events(), event::OPENED));
+    routes
 }
 
 /// The monitor that a warning's row is about.
@@ -110,7 +142,7 @@ pub fn fire(
     };
     let silence_of = |channel| silenced(&case, Some(channel), routing, now);
     match silence_of(row.channel) {
-        Some(by) => put_off(row, by),
+        Some(by) => Reason::Silence(by).hold(row, now),
         // An incident says more than slow answers.
         None if expires_at.is_none() && state.incident().is_some() => {
             later(row, now + Duration::from_mins(5))

@@ -186,6 +186,14 @@ fn plan_steps(ctx: &Viewer, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigSt
             add_warning(&mut step.advice, warning);
         }
     }
+    if let Some(step) = steps
+        .iter_mut()
+        .find(|it| it.object == Object::Route.as_str())
+    {
+        for warning in super::warnings::new_gaps(on, &on.with(plan)) {
+            add_warning(&mut step.advice, &warning);
+        }
+    }
     steps
 }
 

@@ -8,12 +8,13 @@ use vigilmon_common::dependency::Graph;
 use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::{Hold, HoldPhase, Incident, IncidentFilter, Scope, Subject};
-use vigilmon_common::notify::dependencies::Outage;
+use vigilmon_common::notify::dependencies::is_released_without;
 use vigilmon_common::notify::explain::explain_incident;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
+use super::holds::Holds;
 use super::{Result, Viewer, route};
 
 /// Most names in a list of dependents or ancestors.
@@ -23,15 +24,41 @@ const OUTAGES_MAX: usize = 10;
 
 /// Everything that depends on a monitor or heartbeat, directly or indirectly.
 pub(super) fn dependents(ctx: &Viewer, id: MonitorId) -> Option<v1::Dependents> {
-    summary(ctx, &graph(ctx).dependents(id))
+    summary(ctx, id, &graph(ctx).dependents(id))
 }
 
-pub(super) fn summary(ctx: &Viewer, dependents: &[MonitorId]) -> Option<v1::Dependents> {
+/// Summarizes [`affected`].
+pub(super) fn affected_summary(ctx: &Viewer, incident: &Incident) -> Option<v1::Dependents> {
+    summary(ctx, subject(incident)?, &affected(ctx, incident))
+}
+
+/// The number of dependents whose notifications only this ancestor's outage holds.
+pub(crate) fn held_count(ctx: &Viewer, ancestor: MonitorId) -> u32 {
+    if !is_down(ctx, ancestor) {
+        return 0;
+    }
+    let open = ctx.incidents(true);
+    open.iter()
+        .map(|it| u32::from(is_released_without(it, |id| id == ancestor)))
+        .sum()
+}
+
+/// Whether an edit of its parents has released the notifications of an incident, as it was before the edit.
+pub(super) fn is_detached(ctx: &Viewer, id: MonitorId, incident: &Incident) -> bool {
+    let ancestors = graph(ctx).ancestors(id);
+    is_released_without(incident, |id| !ancestors.contains(&id))
+}
+
+fn summary(ctx: &Viewer, ancestor: MonitorId, dependents: &[MonitorId]) -> Option<v1::Dependents> {
     let mut names = ctx.directory().names_of(dependents);
     let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
     names.sort();
     names.truncate(NAMES_MAX);
-    (count > 0).then_some(v1::Dependents { names, count })
+    (count > 0).then(|| v1::Dependents {
+        names,
+        count,
+        held_count: held_count(ctx, ancestor),
+    })
 }
 
 /// The names of everything that a monitor or heartbeat depends on, nearest first.
@@ -72,12 +99,17 @@ pub(crate) fn current_outages(ctx: &Viewer, reference: &str) -> Vec<v1::Ancestor
     let routing = ctx.routing();
     let explained = route::explanations(ctx, reference, &routing);
     let scopes = explained.map(|(_, scopes, _)| scopes).unwrap_or_default();
-    let describe = |(_, incident): &(MonitorId, Arc<Incident>)| {
-        let outage = Outage::of(incident, &routing, ctx.now()).filter(Outage::is_ongoing);
+    let holds = Holds::of(ctx, reference)
+        .map(|it| it.dependencies.holds)
+        .unwrap_or_default();
+    let describe = |(ancestor, incident): &(MonitorId, Arc<Incident>)| {
         let mut held = Vec::new();
-        if let Some(outage) = outage {
+        if let Some(hold) = holds
+            .iter()
+            .find(|it| it.ancestor == *ancestor && it.is_active())
+        {
             for scope in &scopes {
-                held.extend(scope.held_by(&outage.channels, &outage.escalation));
+                held.extend(scope.held_by(&hold.channels, &hold.escalation));
             }
         }
         v1::AncestorIncident {
@@ -178,7 +210,7 @@ fn channel_names(ids: &[ChannelId], routing: &Routing) -> Vec<String> {
 }
 
 /// The ancestors that are down and their global incidents, the root causes first.
-fn open_outages(ctx: &Viewer, id: MonitorId) -> Vec<(MonitorId, Arc<Incident>)> {
+pub(super) fn open_outages(ctx: &Viewer, id: MonitorId) -> Vec<(MonitorId, Arc<Incident>)> {
     let graph = graph(ctx);
     let mut ancestors = graph.ancestors(id);
     ancestors.retain(|id| is_down(ctx, *id));
@@ -212,7 +244,7 @@ fn graph(ctx: &Viewer) -> Arc<Graph> {
     Arc::clone(ctx.directory().dependencies())
 }
 
-fn open_incidents(ctx: &Viewer) -> HashMap<MonitorId, Arc<Incident>> {
+pub(super) fn open_incidents(ctx: &Viewer) -> HashMap<MonitorId, Arc<Incident>> {
     let open = ctx.incidents(true).into_iter();
     open.filter_map(|one| Some((subject(&one)?, one))).collect()
 }

@@ -127,8 +127,13 @@ pub(crate) async fn resolve(
     request: v1::ResolveIncidentRequest,
 ) -> Result<v1::Incident> {
     let id = find_id(ctx, &request.r#ref).await?;
+    let before = find(ctx, &request.r#ref).await?;
+    let affected_dependents = dependency::affected_summary(ctx, &before);
     let incident = ctx.resolve(id, request.force).await?;
-    Ok(to_wire(ctx, &incident, Detail::Transitions))
+    Ok(v1::Incident {
+        affected_dependents,
+        ..to_wire(ctx, &incident, Detail::Transitions)
+    })
 }
 
 pub(crate) async fn comment(
@@ -162,7 +167,7 @@ async fn with_dependencies(
     let down_ancestors = dependency::down_ancestors(ctx, incident).await?;
     Ok(v1::Incident {
         down_ancestors,
-        affected_dependents: dependency::summary(ctx, &dependency::affected(ctx, incident)),
+        affected_dependents: dependency::affected_summary(ctx, incident),
         ..to_wire(ctx, incident, detail)
     })
 }

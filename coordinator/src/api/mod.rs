@@ -37,6 +37,7 @@ mod filter;
 pub(crate) mod fleet;
 mod hasher;
 pub(crate) mod heartbeat;
+mod holds;
 pub(crate) mod incident;
 mod mailing;
 pub(crate) mod member;

@@ -130,8 +130,15 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
         Ok(draft)
     };
     let edit = has_edit.then_some(edit);
+    let open = dependency::open_incidents(ctx).remove(&stored.id);
     let monitor = ctx.change_monitor(&id, version, edit, paused).await?;
     let mut response = after_change(ctx, Some(&stored), &monitor).await;
+    if open.is_some_and(|it| dependency::is_detached(ctx, stored.id, &it)) {
+        add_warning(
+            &mut response.advice,
+            "this releases the notifications that a dependency held",
+        );
+    }
     if let Ok(moved) = moved.try_recv() {
         add_warning(&mut response.advice, &moved.warning());
     }

@@ -4,6 +4,7 @@ use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
+use vigilmon_common::notify::gaps::Gaps;
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
@@ -12,7 +13,8 @@ use vigilmon_proto::convert::channel::route_to_wire;
 use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire, updated};
 use vigilmon_proto::v1;
 
-use super::warnings::unrouted_since;
+use super::holds::Holds;
+use super::warnings::{new_gaps, unrouted_since};
 use super::{Editor, Object, Result, Viewer, dependency, error, etag, names, page};
 
 /// The route that an update replaces, and its expected version.
@@ -78,6 +80,7 @@ pub(crate) async fn delete(
     ctx.remove_route(&stored.id.to_string()).await?;
     Ok(v1::DeleteRouteResponse {
         unheard: unrouted_since(ctx, &before),
+        warnings: new_gaps(&before, &ctx.configuration()),
     })
 }
 
@@ -87,10 +90,18 @@ pub(crate) async fn explain(
 ) -> Result<v1::ExplainResponse> {
     let routing = ctx.routing();
     let (name, explanations, warnings) = explanations(ctx, &request.monitor, &routing)?;
-    let to_wire = |all: &[Explanation]| {
-        let all = all.iter().map(|one| explanation_to_wire(one, &routing));
-        all.collect()
+    let holds = Holds::of(ctx, &request.monitor);
+    let with_holds = |one: &Explanation| {
+        let mut wire = explanation_to_wire(one, &routing);
+        for (wire, heard) in wire.heard.iter_mut().zip(&one.heard) {
+            wire.held = holds
+                .as_ref()
+                .and_then(|it| it.reason(one, heard))
+                .unwrap_or_default();
+        }
+        wire
     };
+    let to_wire = |all: &[Explanation]| all.iter().map(with_holds).collect();
     Ok(v1::ExplainResponse {
         monitor: name,
         explanations: to_wire(&explanations),
@@ -117,6 +128,17 @@ pub(crate) fn explanations(
     Ok((monitor.spec.name.to_string(), incidents, warnings))
 }
 
+/// The channels and warnings that the routes leave out.
+pub(crate) fn gaps(ctx: &Viewer) -> Gaps {
+    let (routing, directory) = (ctx.routing(), ctx.directory());
+    let monitors = directory.monitors().map(AsRef::as_ref);
+    Gaps::find(
+        monitors,
+        directory.heartbeats().map(AsRef::as_ref),
+        &routing,
+    )
+}
+
 /// Finds a route by ID or name.
 pub(crate) fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
     let found = ctx.directory().route(reference).cloned();
@@ -128,6 +150,7 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
     let saved = ctx.save_route(draft, replaces).await?;
     Ok(v1::Route {
         unheard: unrouted_since(ctx, &before),
+        warnings: new_gaps(&before, &ctx.configuration()),
         ..to_wire(ctx, &saved)
     })
 }

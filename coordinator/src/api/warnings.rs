@@ -12,6 +12,14 @@ pub(super) fn unrouted_since(ctx: &Viewer, before: &Configuration) -> Option<v1:
     unheard_to_wire(&before.silenced_by(&ctx.configuration()))
 }
 
+/// The channels and warnings that lose their notifications in a change of the routes.
+pub(super) fn new_gaps(before: &Configuration, after: &Configuration) -> Vec<String> {
+    let gaps = after.gaps().since(&before.gaps());
+    gaps.problems()
+        .map(|(text, remedy)| format!("{text}; {remedy}"))
+        .collect()
+}
+
 /// A new or changed monitor or heartbeat, if the change left it unrouted.
 pub(super) fn unrouted<'a>(
     ctx: &Viewer,

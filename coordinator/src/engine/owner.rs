@@ -46,6 +46,7 @@ const STEPS_WARM_UP: Duration = Duration::from_secs(90);
 const MARK_EVERY: Duration = Duration::from_secs(30);
 
 mod dependencies;
+mod holds;
 mod inputs;
 mod message;
 mod page_updates;
@@ -65,6 +66,7 @@ struct Watched {
     history: RecentHistory,
     outvoted: Box<[Outvoted]>,
     allowance: Allowance,
+    awaited: Option<Box<holds::AwaitedChecks>>,
     /// What was stored of it when it was adopted rests on all results that started up to then.
     settled: Time,
 }
@@ -166,6 +168,7 @@ impl Owner {
             armed: None,
             outvoted: Box::default(),
             allowance: Allowance::default(),
+            awaited: None,
         };
         let project = self.context.projects.get(watched.monitor.project);
         project
@@ -326,7 +329,14 @@ impl Owner {
             _ => down_at.is_some_and(|at| at <= now),
         };
         let verified = Verified::of(&watched.state);
+        if watched.summary.failing
+            || watched.state.incident().is_some()
+            || result.is_some_and(|it| it.outcome.is_down())
+        {
+            watched.update_maintenance(&self.context, now);
+        }
         let answer = watched.state.on(input, now, &mut self.effects);
+        watched.wake_held_rows(out);
         if Verified::of(&watched.state) != verified {
             self.unpublished.push((project, id));
         }
@@ -346,6 +356,9 @@ impl Owner {
                     let directory = state.directory.read();
                     directory.complete_evidence(&watched.monitor, &mut incident);
                     drop(directory);
+                    out.dependencies
+                        .passed_at
+                        .insert(id, watched.state.passed_at(&watched.monitor));
                     let notify = &watched.monitor.spec.notify;
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
                     watched.state.complete(committed);

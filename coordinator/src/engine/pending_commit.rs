@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::{ActionKind, Incident, Refusal, Subject};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Name;
@@ -114,10 +114,11 @@ impl PendingCommit {
         monitor: &Monitor,
         warning: &Warning,
     ) -> Vec<ChannelId> {
-        let (id, notify) = (monitor.id, &monitor.spec.notify);
+        let id = monitor.id;
         let routing = self.routing(context, monitor.project);
         let mut next = || context.rows.next();
-        let rows = warnings::plan(warning, notify, &routing, &mut next);
+        let notify = warnings::direct_channels(warning, &monitor.spec, &routing);
+        let rows = warnings::plan(warning, &notify, &routing, &mut next);
         tracing::info!(
             monitor = %id,
             event = warning.about.event_type(),
@@ -138,12 +139,11 @@ impl PendingCommit {
         told
     }
 
-    /// Somebody does something to the open incident; `open` is its id, with the present name of what
-    /// it is about. `decide` puts it to the core.
+    /// Applies a user's action by calling `decide`. `open` is the open incident and its subject's current name.
     pub(crate) fn action(
         &mut self,
         action: OperatorAction,
-        open: Option<(IncidentId, Name)>,
+        open: Option<(Incident, Name)>,
         now: Time,
         decide: impl FnOnce(String, ActionKind, &mut Self) -> Result<(), Refusal>,
     ) {
@@ -156,7 +156,12 @@ impl PendingCommit {
         } = action;
         let word = what.as_str();
         let answer = match open {
-            Some((open, name)) if open == incident => decide(by.name.clone(), what, self)
+            Some((open, _)) if open.id == incident && what.is_redundant(&open) => {
+                self.replies
+                    .push(Box::new(move || drop(reply.send(Ok(open)))));
+                return;
+            }
+            Some((open, name)) if open.id == incident => decide(by.name.clone(), what, self)
                 .map_err(|refusal| refused(monitor, &name, &refusal)),
             // What is meant ended while the action waited, and another may have begun.
             Some(_) | None => Err(not_open(monitor)),

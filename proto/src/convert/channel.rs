@@ -148,6 +148,7 @@ pub fn route_to_wire(
             })
             .collect(),
         unheard: None,
+        warnings: Vec::new(),
     }
 }
 

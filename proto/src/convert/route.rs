@@ -46,6 +46,7 @@ fn heard(heard: &Heard, routing: &Routing) -> v1::HeardBy {
         after: heard.after.map(duration),
         by: heard.by.iter().map(|by| picked_by(*by, routing)).collect(),
         events: heard.events.clone(),
+        held: String::new(),
         disabled: channel.and_then(|c| c.disabled.clone()).unwrap_or_default(),
     }
 }

@@ -52,7 +52,7 @@ pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
             .flag("--severity <SEVERITY>"),
         key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
             .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
-        key("notify", Names(spec!(notify)), "Channels to notify in addition to those that routes select")
+        key("notify", Names(spec!(notify)), "Channels to notify; routes add to them, and without routes no others are notified")
             .flag("--notify <CHANNEL>"),
         key("depends_on", Names(spec!(depends_on)),
             "Monitors and heartbeats that it depends on, up to 10; its notifications are held while one is down")

@@ -78,7 +78,7 @@ impl Healing<'_> {
     async fn fail_together(&mut self, dependent: &Monitor, ancestor: &Monitor) {
         let (sim, name) = (self.sim, &dependent.1.name);
         let (cause, effect) = (self.begin_outage(ancestor), self.begin_outage(dependent));
-        self.wait_until_down(ancestor).await;
+        let root_cause = self.wait_until_down(ancestor).await;
         let incident = self.wait_until_down(dependent).await;
         let is_notified = |receiver| sim.record().notified_at(incident, receiver).is_some();
         sleep(secs(6) + self.dice.span(secs(70))).await;
@@ -95,6 +95,8 @@ impl Healing<'_> {
             |record| !record.monitors[ancestor.0].is_down(),
         )
         .await;
+        let pager_was_held =
+            sim.record().notified_at(root_cause, PAGER).is_some() && !is_notified(PAGER);
         if self.dice.percent(50) {
             sleep(self.dice.span(GRACE - secs(1))).await;
             self.end_fault(effect);
@@ -115,8 +117,8 @@ impl Healing<'_> {
         .await;
         sleep(ESCALATE_AFTER - secs(1)).await;
         sim.require(
-            !is_notified(PAGER) || !sim.world.is_routed(ancestor.0, PAGER),
-            "escalation starts when a dependent is notified",
+            !is_notified(PAGER) || !pager_was_held,
+            "escalation to a receiver of the root cause starts when a dependent is notified",
             name,
         );
         sleep(secs(3)).await;

@@ -45,7 +45,8 @@ impl Record {
     }
 
     /// A host's budget is ten checks and two per second, and a longer request takes all of it. Each of its monitors adds
-    /// four requests, and one per interval or minute. The checks of ancestors and dependents are exempt.
+    /// four requests, and one per interval or minute. The checks of ancestors and dependents are exempt, and so are
+    /// those after a maintenance window.
     pub(crate) fn asked(&mut self, sim: &Sim, agent: usize, ask: &CheckNow) {
         let Target::Monitor { monitor, .. } = ask.what else {
             return;
@@ -55,7 +56,10 @@ impl Record {
             "m{monitor} a{agent} is asked for {}",
             ask.count
         ));
-        if sim.world.graph.has_edge_at(monitor) {
+        let follows_window = self
+            .last_window_end(sim)
+            .is_some_and(|at| now < at + secs(600));
+        if sim.world.graph.has_edge_at(monitor) || follows_window {
             return;
         }
         let host = sim.world.host(monitor);

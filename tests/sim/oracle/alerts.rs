@@ -65,7 +65,7 @@ impl Record {
                 continue;
             };
             for receiver in 0..RECEIVERS.len() {
-                if self.must_hold(sim, ancestor, self.alerts[&id].opened_at, receiver) {
+                if self.must_hold(sim, ancestor, (node, self.alerts[&id].opened_at), receiver) {
                     self.alerts.get_mut(&id).unwrap().graces.push(Grace {
                         receiver,
                         from: sim.now(),
@@ -122,11 +122,11 @@ impl Record {
     fn check_opening(&self, sim: &Sim, alert: &Alert, to: usize, about: &str) {
         for ancestor in self.graph.ancestors(alert.node) {
             sim.require(
-                !self.must_hold(sim, ancestor, alert.opened_at, to),
+                !self.must_hold(sim, ancestor, (alert.node, alert.opened_at), to),
                 "a receiver of an ancestor's outage is not notified of its dependents",
                 format_args!("{about}, during {}", sim.world.name(ancestor)),
             );
-            if self.must_hold(sim, ancestor, alert.opened_at, HOOK) {
+            if self.must_hold(sim, ancestor, (alert.node, alert.opened_at), HOOK) {
                 sim.count("receivers that an ancestor does not cover");
             }
         }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{Incident, IncidentStatus, Resolution, Scope};
+use vigilmon_common::incident::{Incident, Resolution, Scope};
 
 use super::Record;
 use crate::faults::Kind;
 use crate::simulation::Sim;
-use crate::world::{PAGER, millis, secs};
+use crate::world::{millis, secs};
 
 /// How long a dependent may stay down after its ancestor has recovered.
 pub(crate) const GRACE: Duration = secs(30);
@@ -18,6 +18,7 @@ pub(super) const WARM_UP: Duration = secs(90);
 pub(super) const PROPAGATION: Duration = millis(1100);
 /// How often an ancestor can fail again and still hold the same incident of a dependent.
 const RELAPSES_MAX: usize = 2;
+const RELATED_WITHIN: Duration = secs(60);
 /// No monitor of a world keeps a vote for longer.
 const VOTE_AGE_MAX: Duration = secs(260);
 
@@ -93,7 +94,7 @@ impl Record {
         &self,
         sim: &Sim,
         ancestor: usize,
-        opened_at: Duration,
+        (dependent, opened_at): (usize, Duration),
         receiver: usize,
     ) -> bool {
         let state = &self.nodes[ancestor];
@@ -106,27 +107,44 @@ impl Record {
             .is_some_and(has_propagated)
             && state.outages.last().copied().is_some_and(has_propagated)
             && has_propagated(self.graph_changed_at)
+            && !self.may_be_unrelated(dependent, ancestor)
             && relapses.count() <= RELAPSES_MAX
             && !self.may_be_unknown(sim, ancestor)
     }
 
+    /// Whether the dependent's failure began so late that it may have passed a check a minute into the outage.
+    fn may_be_unrelated(&self, dependent: usize, ancestor: usize) -> bool {
+        let latest_change = |node| {
+            let incident = self.latest_incident(node).unwrap();
+            let relapse = incident.up_spans.ended.last().map(|span| span.1);
+            incident.last_scoped().map(|it| it.at).max(relapse).unwrap()
+        };
+        self.clock_was_set_back
+            || latest_change(dependent) >= latest_change(ancestor) + RELATED_WITHIN
+    }
+
     /// Whether an ancestor is a valid reason to keep a receiver waiting.
-    pub(super) fn may_hold(&self, sim: &Sim, ancestor: usize, receiver: usize) -> bool {
+    pub(super) fn may_hold(
+        &self,
+        sim: &Sim,
+        ancestor: usize,
+        receiver: usize,
+        grace: Duration,
+    ) -> bool {
         let (now, state) = (sim.now(), &self.nodes[ancestor]);
         let Some(incident) = self.latest_incident(ancestor) else {
             return false;
         };
-        if !sim.world.is_routed(ancestor, receiver) {
-            return false;
-        }
+        let is_covered = |ago| {
+            sim.world.is_routed(ancestor, receiver)
+                || self.is_silenced(ancestor, receiver, sim.wall() - ago)
+        };
         let reset_at = self.last_start().max(self.edited_at(ancestor));
         let is_down = is_failing(incident) && (!state.is_unknown || now < reset_at + WARM_UP);
-        let is_imminent = incident.status == IncidentStatus::Open
-            && !self.is_silenced(ancestor, receiver, sim.wall());
-        // Escalation follows the ancestor's, even if an acknowledgment has stopped that.
-        let is_covered =
-            receiver == PAGER || is_imminent || self.notified_at(incident.id, receiver).is_some();
-        (is_down && is_covered) || state.recovered_at.is_some_and(|at| now < at + GRACE)
+        (is_down && is_covered(Duration::ZERO))
+            || state.recovered_at.is_some_and(|at| {
+                now < at + grace && (is_covered(now - at) || is_covered(now - at + PROPAGATION))
+            })
     }
 
     /// The unknown status is not committed during the warm-up, so only the faults can rule it out.

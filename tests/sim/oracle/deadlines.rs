@@ -6,14 +6,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vigilmon_common::incident::{Incident, IncidentStatus};
+use vigilmon_common::incident::{Incident, IncidentStatus, Scope};
 use vigilmon_common::monitor::MonitorSpec;
 
 use super::Record;
 use super::ancestors::{GRACE, WARM_UP};
 use crate::outbox::SLEEP_MAX;
 use crate::simulation::Sim;
-use crate::world::{ESCALATE_AFTER, PAGER, RECEIVERS, World, secs};
+use crate::world::{ESCALATE_AFTER, JOB_EVERY, JOB_GRACE, PAGER, RECEIVERS, World, secs};
 
 const POLL_INTERVAL: Duration = secs(1);
 /// One poll of this oracle, one periodic evaluation in the engine, and one postponement of two seconds.
@@ -63,6 +63,7 @@ fn check_bounds(world: &World, node: usize) -> (Duration, Duration) {
     };
     match world.graph.ancestors(node).into_iter().map(bound).max() {
         Some(slowest) => (slowest.min(CONFIRMATION_MAX), bound(node)),
+        None if world.has_holds() => (Duration::ZERO, bound(node)),
         None => (Duration::ZERO, Duration::ZERO),
     }
 }
@@ -110,10 +111,16 @@ impl Record {
         let (confirmation, recheck) = check_bounds(&sim.world, node);
         let checks = confirmation.max(recheck);
         let changed_at = self.alerts[&incident.id].scoped_at;
-        let is_suspended =
-            incident.up_since().is_some() || incident.status == IncidentStatus::Acknowledged;
+        let monitor = self.monitors.get(node);
+        let grace = monitor.map_or(JOB_EVERY + JOB_GRACE, |_| GRACE);
+        let is_refuted = incident.scope == Scope::Global
+            && monitor.is_some()
+            && self.votes(sim, node).may_refute();
+        let is_suspended = is_refuted
+            || incident.up_since().is_some()
+            || incident.status == IncidentStatus::Acknowledged;
         let mut ancestors = self.graph.ancestors(node).into_iter();
-        let is_held = ancestors.any(|it| self.may_hold(sim, it, receiver));
+        let is_held = ancestors.any(|it| self.may_hold(sim, it, receiver, grace));
         let is_silenced = self.is_silenced(node, receiver, sim.wall());
         let started_at = match sim.coordinator() {
             Some(_) => self.started_at.last().copied(),
@@ -125,7 +132,8 @@ impl Record {
             (is_suspended.then_some(now), checks, Confirmation),
             (is_held.then_some(now), recheck, Ancestor),
             (is_silenced.then_some(now), Duration::ZERO, Window),
-            (started_at, WARM_UP + GRACE + checks, Disruption),
+            (self.last_window_end(sim), recheck, Window),
+            (started_at, WARM_UP + grace + checks, Disruption),
             (edited_at, WARM_UP, Disruption),
             (Some(self.graph_changed_at), confirmation, Disruption),
             (self.clock_set_at, SLEEP_MAX, Disruption),
@@ -136,7 +144,7 @@ impl Record {
         }
         if self.clock_was_set_back {
             // A past recovery or edit can seem recent again.
-            slack += GRACE + WARM_UP + recheck;
+            slack += grace + WARM_UP + recheck;
         }
         let deadlines = reasons.into_iter().filter_map(|(from, allowed, cause)| {
             let at = from? + allowed + slack;

@@ -132,6 +132,7 @@ impl Record {
                 monitor.opened_at = now;
             }
         }
+        let is_planned = self.may_be_in_maintenance(sim, number);
         let (monitor, outages) = (&mut self.monitors[number], outages(incident));
         if monitor.is_down() != outages.iter().any(|outage| outage.to.is_none()) {
             monitor.turns.push(now);
@@ -139,6 +140,9 @@ impl Record {
             if monitor.is_down() && monitor.changes.last() != Some(&now) {
                 monitor.changes.push(now);
             }
+        }
+        if is_planned {
+            monitor.planned_changes.push(now);
         }
         monitor.open = incident.is_open().then(|| incident.clone());
         if let Some(end) = incident.ended_at {
@@ -285,7 +289,9 @@ impl Record {
             self.monitors[number].told_at.clear();
             return;
         }
-        if let ([.., first, _, last], Resolved | Narrowed) = (&monitor.changes[..], transition.kind)
+        let mut counted = monitor.changes.clone();
+        counted.retain(|at| !monitor.planned_changes.contains(at));
+        if let ([.., first, _, last], Resolved | Narrowed) = (&counted[..], transition.kind)
             && now < *first + HOUR
         {
             let votes = self.votes(sim, number);

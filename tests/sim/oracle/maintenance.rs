@@ -63,6 +63,19 @@ impl Record {
         })
     }
 
+    /// The end of any window causes a check of every monitor that has an open incident.
+    pub(super) fn last_window_end(&self, sim: &Sim) -> Option<Duration> {
+        let ends = self.windows.values().map(|it| it.span.to);
+        let last = ends.filter(|end| *end <= sim.wall()).max()?;
+        Some(sim.now().saturating_sub(sim.wall().since(last)))
+    }
+
+    /// Whether the engine may have decided the current commit during planned downtime.
+    pub(super) fn may_be_in_maintenance(&self, sim: &Sim, node: usize) -> bool {
+        let (from, to) = (sim.wall() - LAG, sim.wall() + LAG);
+        !self.maintenance(node).covered(Span { from, to }).is_zero()
+    }
+
     /// Whether a window also applied when the engine decided on the current commit.
     pub(super) fn is_surely_silenced(&self, sim: &Sim, node: usize, receiver: usize) -> bool {
         self.is_silenced(node, receiver, sim.wall())

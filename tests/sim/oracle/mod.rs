@@ -77,6 +77,8 @@ pub(crate) struct MonitorRecord {
     last_end: Time,
     /// When it went down or changed its scope.
     pub(crate) changes: Vec<Duration>,
+    /// The commits during maintenance, which do not count toward flapping.
+    planned_changes: Vec<Duration>,
     /// When it was stored as down, and as not down again, in turn.
     turns: Vec<Duration>,
     /// Of the incidents that have ended.
@@ -129,6 +131,7 @@ impl Record {
             opened_at: Duration::ZERO,
             last_end: Time::EPOCH,
             changes: Vec::new(),
+            planned_changes: Vec::new(),
             turns: Vec::new(),
             downtime: Duration::ZERO,
             flapping_told_at: None,

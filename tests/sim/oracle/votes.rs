@@ -341,6 +341,11 @@ impl Votes<'_> {
         self.regions_where(|agent| self.may_vote_up(agent))
     }
 
+    /// Whether so many regions may vote Up that the others cannot reach the quorum.
+    pub(super) fn may_refute(&self) -> bool {
+        self.up() > self.spec.regions.len() - required(self.spec)
+    }
+
     /// Regions that failed twice, a second apart, or turned Down together with another.
     pub(super) fn confirmed_down(&self) -> usize {
         let votes: Vec<_> = self

@@ -35,6 +35,13 @@ impl Awaited {
 }
 
 impl HeartbeatState {
+    /// When the job last reported success.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn last_success(&self) -> Option<Time> {
+        self.durable.last_success
+    }
+
     pub(super) fn awaited(&self) -> Option<Awaited> {
         Some(self.awaited).filter(|awaited| *awaited != Awaited::NEVER)
     }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::id::ChannelId;
-use crate::incident::{Incident, IncidentStatus, Resolution, ScheduledKind, Scope};
+use crate::incident::{Incident, Resolution, ScheduledKind, Scope};
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, Picker, asks_for, picks, silenced};
+use crate::notify::matching::{Case, Picker, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
 use crate::time::Time;
@@ -23,8 +23,10 @@ pub struct Outage {
 
 impl Outage {
     /// Returns `None` if the incident is not global, or has ended without a recovery.
+    ///
+    /// Silences and acknowledgments have no effect. Otherwise they would release the alerts of all dependents.
     #[must_use]
-    pub fn of(incident: &Incident, routing: &Routing, now: Time) -> Option<Self> {
+    pub fn of(incident: &Incident, routing: &Routing, _now: Time) -> Option<Self> {
         if incident.scope != Scope::Global {
             return None;
         }
@@ -41,25 +43,18 @@ impl Outage {
                 | Resolution::Reassigned,
             ) => return None,
         };
-        let case = Case::of(incident);
-        let is_audible =
-            |channel: &ChannelId| silenced(&case, Some(*channel), routing, now).is_none();
         let notified = incident.told.iter().filter(|told| told.opened);
         let mut channels: BTreeSet<_> = notified.map(|told| told.channel).collect();
         if recovered_at.is_none() {
-            channels.extend(upcoming(incident, routing).filter(is_audible));
+            channels.extend(upcoming(incident, routing));
         }
         let undelivered = &incident.scheduled.dependencies.undelivered;
         channels.retain(|channel| !undelivered.contains(channel));
-        // An acknowledgment stops the escalation, and must not start that of every dependent.
-        let escalates = incident.status == IncidentStatus::Open || !channels.is_empty();
         let escalation = steps::still_wanted(incident, routing).into_keys();
         Some(Self {
             recovered_at,
             channels,
-            escalation: escalation
-                .filter(|to| escalates && is_audible(to) && !undelivered.contains(to))
-                .collect(),
+            escalation: escalation.filter(|to| !undelivered.contains(to)).collect(),
         })
     }
 
@@ -86,8 +81,8 @@ fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = Chan
         .filter(|(_, by)| matches!(by, Picker::Route(_)) && asks_for(by.events(), event::OPENED));
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
     for row in held {
-        // An acknowledgment cancels a held notification, and an entry without a number has no row.
-        if incident.status == IncidentStatus::Open && row.id != 0 {
+        // An entry without a number has no row.
+        if row.id != 0 {
             channels.insert(row.channel);
         } else {
             channels.remove(&row.channel);

@@ -371,19 +371,15 @@ fn a_flapping_ancestor_recovers_when_it_is_up_and_not_when_its_incident_ends() {
 }
 
 #[test]
-fn a_silenced_ancestor_covers_its_channels_only_once_the_silence_has_ended() {
+fn a_silence_or_acknowledgment_does_not_change_what_an_ancestor_covers() {
     let mut routing = routing(&[1, 2], vec![then(route(1, &[1]), &[(60, &[2])])]);
     routing.silences.push(made("for=1m", START).unwrap());
-    let (none, after) = (Some([vec![], vec![]]), START + SECOND * 60);
-    let incident = ancestor_incident(&routing, &[Opened]);
-    assert_eq!(covered(&incident, &routing, START), none);
-    assert_eq!(
-        covered(&incident, &routing, after),
-        Some([vec![1], vec![2]])
-    );
-    // The acknowledgment cancels the held notification.
-    let incident = ancestor_incident(&routing, &[Opened, Acknowledged]);
-    assert_eq!(covered(&incident, &routing, after), none);
+    for kinds in [&[Opened][..], &[Opened, Acknowledged]] {
+        let incident = ancestor_incident(&routing, kinds);
+        for now in [START, START + SECOND * 60] {
+            assert_eq!(covered(&incident, &routing, now), Some([vec![1], vec![2]]));
+        }
+    }
 }
 
 #[test]

@@ -1,9 +1,10 @@
 //! Dependencies in the output of the `monitor`, `heartbeat`, `incident` and `route` commands.
 
 use serde_json::{Value, json};
+use vigilmon_common::plural::counted;
 use vigilmon_proto::v1;
 
-use crate::format;
+use crate::{format, output};
 
 /// Most dependents that text output lists by name.
 const NAMES_MAX: usize = 20;
@@ -47,6 +48,17 @@ pub(super) fn routing_lines(response: &v1::ExplainResponse) -> Vec<String> {
     }
     lines.extend(ancestor_lines(&response.down_ancestors));
     lines
+}
+
+/// Warns that a command has ended an outage that held notifications. `dependents` is from before the command.
+pub(super) fn warn_of_release(dependents: Option<&v1::Dependents>) {
+    if let Some(dependents) = dependents.filter(|it| it.held_count > 0) {
+        let held = counted(dependents.held_count as usize, "failing dependent");
+        output::note(&format!(
+            "warning: this releases the held notifications of {held}"
+        ));
+        output::note("hint: a silence or a maintenance window keeps them held");
+    }
 }
 
 fn dependents_lines(label: &str, dependents: Option<&v1::Dependents>) -> Vec<String> {

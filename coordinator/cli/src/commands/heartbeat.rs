@@ -10,6 +10,7 @@ use vigilmon_common::name::Name;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
+use super::dependencies::warn_of_release;
 use super::selection::Selection;
 use super::unheard::done_with_warning;
 use super::{done, other_kind, shell_word};
@@ -215,7 +216,9 @@ async fn act(command: &HeartbeatCommand, client: &Client, format: Format) -> Res
                 project: client.project.clone(),
                 r#ref: name.clone(),
             };
+            let before = client.heartbeat(name).await?;
             let saved = client.heartbeats().pause(request).await?.into_inner();
+            warn_of_release(before.dependents.as_ref());
             let text = format!("paused {}", saved.name);
             Ok(done(format, &text, &show::json(&saved)))
         }
@@ -378,6 +381,7 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
     };
     let removal = async { client.heartbeats().delete_heartbeat(request).await };
     super::configuration::with_removal_notes(client, &heartbeat.id, removal).await?;
+    warn_of_release(heartbeat.dependents.as_ref());
     let value = json!({ "id": heartbeat.id, "name": heartbeat.name, "removed": true });
     let text = format!("removed {}", heartbeat.name);
     Ok(done(format, &text, &value))

@@ -145,7 +145,9 @@ async fn resolve(args: &ResolveArgs, client: &Client) -> Result<v1::Incident, Fa
         r#ref,
         force,
     };
-    Ok(client.incidents().resolve(request).await?.into_inner())
+    let resolved = client.incidents().resolve(request).await?.into_inner();
+    super::dependencies::warn_of_release(resolved.affected_dependents.as_ref());
+    Ok(resolved)
 }
 
 async fn comment(args: &CommentArgs, client: &Client) -> Result<v1::Incident, Failure> {

@@ -10,6 +10,7 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
 
+use super::dependencies::warn_of_release;
 use super::selection::Selection;
 use super::silence::Silences;
 use super::unheard::done_with_warning;
@@ -242,7 +243,9 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
                 project: client.project.clone(),
                 r#ref: args.name.clone(),
             };
+            let before = client.monitor(&args.name).await?;
             let monitor = client.monitors().pause(request).await?.into_inner();
+            warn_of_release(before.dependents.as_ref());
             Ok(done(
                 format,
                 &format!("paused {}", monitor.name),
@@ -415,6 +418,7 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
     };
     let removal = async { client.monitors().delete_monitor(request).await };
     super::configuration::with_removal_notes(client, &monitor.id, removal).await?;
+    warn_of_release(monitor.dependents.as_ref());
     let value = json!({ "id": monitor.id, "name": monitor.name, "removed": true });
     Ok(done(format, &format!("removed {}", monitor.name), &value))
 }

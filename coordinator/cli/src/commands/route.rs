@@ -125,12 +125,9 @@ pub(crate) async fn run(
             let removed = client.routes().delete_route(request).await?.into_inner();
             let value = json!({ "name": name, "removed": true });
             let text = format!("removed {name}");
-            Ok(done_with_warning(
-                format,
-                &text,
-                value,
-                removed.unheard.as_ref(),
-            ))
+            let code = done_with_warning(format, &text, value, removed.unheard.as_ref());
+            warn(&removed.warnings);
+            Ok(code)
         }
         RouteCommand::Test(args) => drill::run(&args.monitor, client, format).await,
         RouteCommand::Explain(args) => explain::run(&args.monitor, client, format).await,
@@ -152,6 +149,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let text = format!("added {}: {}", made.name, sentence(&made));
     let code = done_with_warning(format, &text, to_json(&made), made.unheard.as_ref());
     args.flags.warn_of_empty_values();
+    warn(&made.warnings);
     matched::warn(&made, client).await;
     Ok(code)
 }
@@ -178,8 +176,15 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     let text = format!("saved {}: {}", saved.name, sentence(&saved));
     let code = done_with_warning(format, &text, to_json(&saved), saved.unheard.as_ref());
     notes.print();
+    warn(&saved.warnings);
     matched::warn(&saved, client).await;
     Ok(code)
+}
+
+fn warn(warnings: &[String]) {
+    for warning in warnings {
+        output::note(&format!("warning: {warning}"));
+    }
 }
 
 async fn get(name: &str, client: &Client) -> Result<v1::Route, Failure> {

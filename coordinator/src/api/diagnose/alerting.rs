@@ -113,6 +113,9 @@ pub(super) fn alarms(configuration: &Configuration) -> Vec<Finding> {
     if let Some(last) = found.last_mut() {
         unheard.remedy.clone_into(&mut last.remedy);
     }
+    for (text, remedy) in configuration.gaps().problems() {
+        found.push(finding("alarms", FindingLevel::Warn, text, remedy));
+    }
     let monitors = counted(configuration.monitors.len(), "monitor");
     let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
     let well = format!("{monitors} and {heartbeats}, none unrouted");

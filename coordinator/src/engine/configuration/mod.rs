@@ -15,6 +15,7 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
+use vigilmon_common::notify::gaps::Gaps;
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unheard, Watched};
@@ -146,6 +147,12 @@ impl Configuration {
         };
         let (on, off) = (with(None), with(Some("it fails".to_owned())));
         unheard::silenced((self.watched(), &on), (self.watched(), &off))
+    }
+
+    pub(crate) fn gaps(&self) -> Gaps {
+        let monitors = self.monitors.values().map(AsRef::as_ref);
+        let heartbeats = self.heartbeats.values().map(AsRef::as_ref);
+        Gaps::find(monitors, heartbeats, &self.audience())
     }
 
     fn watched(&self) -> impl Iterator<Item = Watched<'_>> {

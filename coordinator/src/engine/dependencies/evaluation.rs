@@ -1,10 +1,12 @@
 //! Applies the dependency rules to the incidents of one batch, and collects what follows.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
-use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::id::{IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{Dependencies, Incident, Subject};
-use vigilmon_common::notify::dependencies::{self, Ancestor, Outage};
+use vigilmon_common::notify::dependencies::{self, Ancestor, Observed, Outage};
+use vigilmon_common::notify::hold;
 use vigilmon_common::time::Time;
 
 use crate::engine::context::EngineContext;
@@ -14,8 +16,11 @@ use crate::engine::projects::ProjectState;
 #[derive(Default)]
 pub(in crate::engine) struct Evaluation {
     /// Read once for all of their dependents. `None` for one that was just removed.
-    ancestors: HashMap<MonitorId, Option<Ancestor>>,
-    /// The dependents that must be checked.
+    ancestors: HashMap<MonitorId, Option<(Ancestor, Option<Arc<Incident>>)>>,
+    /// The last success of each failing monitor and heartbeat, as its owner has reported it.
+    pub(in crate::engine) passed_at: HashMap<MonitorId, Option<Time>>,
+    silence_ends: HashMap<ProjectId, Time>,
+    /// The monitors that must be checked.
     pub(in crate::engine) rechecks: Vec<MonitorId>,
     /// The incidents whose held rows must be evaluated again after the commit.
     pub(in crate::engine) changed: Vec<IncidentId>,
@@ -24,6 +29,19 @@ pub(in crate::engine) struct Evaluation {
 impl Evaluation {
     pub(super) fn forget_ancestors(&mut self) {
         self.ancestors.clear();
+    }
+
+    /// [`hold::last_silence_end`], computed once per batch.
+    pub(in crate::engine) fn last_silence_end(
+        &mut self,
+        context: &EngineContext,
+        project: ProjectId,
+        now: Time,
+    ) -> Time {
+        let entry = self.silence_ends.entry(project);
+        *entry.or_insert_with(|| {
+            hold::last_silence_end(&context.projects.get(project).routing(), now)
+        })
     }
 
     /// Updates an incident before any of its notifications is planned.
@@ -75,13 +93,17 @@ impl Evaluation {
             entry.or_insert_with(|| ancestor(context, &project, id, now));
         }
         let farthest_first = ids.iter().rev();
-        let ancestors: Vec<&Ancestor> = farthest_first
+        let ancestors = farthest_first
             .filter_map(|id| self.ancestors.get(id)?.as_ref())
-            .collect();
-        let verified_at =
-            (!facts.is_heartbeat()).then(|| context.ancestors.get(facts.id).verified.at);
+            .map(|(ancestor, incident)| (ancestor, incident.as_deref()));
+        let observed = Observed {
+            passed_at: self.passed_at.get(&facts.id).copied().flatten(),
+            verified_at: (!facts.is_heartbeat())
+                .then(|| context.ancestors.get(facts.id).verified.at),
+        };
+        let (routing, constants) = (project.routing(), &context.constants);
         let update =
-            dependencies::update(incident, &ancestors, verified_at, &context.constants, now);
+            dependencies::evaluate(incident, observed, ancestors, &routing, constants, now);
         for (id, since) in update.confirm {
             context.ancestors.request(id, since);
         }
@@ -100,7 +122,7 @@ fn ancestor(
     project: &ProjectState,
     id: MonitorId,
     now: Time,
-) -> Option<Ancestor> {
+) -> Option<(Ancestor, Option<Arc<Incident>>)> {
     let (name, is_monitor) = {
         let directory = project.directory.read();
         let is_monitor = directory.monitor_by_id(id).is_some();
@@ -112,10 +134,13 @@ fn ancestor(
         .incident
         .filter(|_| now < published.verified.known_until);
     let incident = incident.and_then(|id| project.incidents.get(id));
-    Some(Ancestor {
+    let ancestor = Ancestor {
         id,
         name,
-        outage: incident.and_then(|it| Outage::of(&it, &project.routing(), now)),
+        outage: incident
+            .as_ref()
+            .and_then(|it| Outage::of(it, &project.routing(), now)),
         verified_at: is_monitor.then_some(published.verified.at),
-    })
+    };
+    Some((ancestor, incident))
 }

@@ -187,9 +187,11 @@ impl ProjectFleet<'_> {
             open.is_some_and(|open| open.id == id && open.project() == project)
         };
         let incidents = self.system.values_mut().find(is_it);
-        if let (ActionKind::Resolve { force: false }, Some(open)) =
-            (&what, incidents.as_ref().and_then(|one| one.open.as_ref()))
-        {
+        let open = incidents.as_ref().and_then(|one| one.open.as_ref());
+        if let Some(open) = open.filter(|open| what.is_redundant(open)) {
+            return Ok(open.clone());
+        }
+        if let (ActionKind::Resolve { force: false }, Some(open)) = (&what, open) {
             return Err(CommandError::Refused {
                 message: format!("incident {id} is still ongoing: {}", open.reason),
                 hint: "acknowledge it (`incident ack`), or add --force".to_owned(),

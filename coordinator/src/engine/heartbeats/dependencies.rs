@@ -23,9 +23,13 @@ impl Owner {
         let has_incident =
             |id: MonitorId| all.get(&id).is_some_and(|it| it.state.incident().is_some());
         for id in self.dependents.take_due(out, monotonic, has_incident) {
-            if let Some(kept) = self.kept.get_mut(&id)
-                && let Some(changed) = out.update_holds(&self.context, kept.state.incident(), now)
-            {
+            let Some(kept) = self.kept.get_mut(&id) else {
+                continue;
+            };
+            out.dependencies
+                .passed_at
+                .insert(id, kept.state.last_success());
+            if let Some(changed) = out.update_holds(&self.context, kept.state.incident(), now) {
                 kept.state.complete(changed);
             }
         }

@@ -280,7 +280,7 @@ impl Owner {
         self.refresh_incident(id, now, out);
         let open = self.kept.get(&id).and_then(|kept| {
             let name = kept.state.heartbeat().spec.name.clone();
-            Some((kept.state.incident()?.id, name))
+            Some((kept.state.incident()?.clone(), name))
         });
         out.action(action, open, now, |by, what, out| {
             self.decide(id, Input::Action(by, what), now, out)

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::decide::Input;
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::notify::hold::Checks;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 
@@ -53,10 +54,19 @@ impl Owner {
                 .is_some_and(|it| it.state.incident().is_some())
         };
         for id in self.dependents.take_due(out, monotonic, has_incident) {
-            if let Some(watched) = self.monitors.get_mut(&id)
-                && let Some(changed) =
-                    out.update_holds(&self.context, watched.state.incident(), now)
-            {
+            let Some(watched) = self.monitors.get_mut(&id) else {
+                continue;
+            };
+            let since =
+                out.dependencies
+                    .last_silence_end(&self.context, watched.monitor.project, now);
+            if watched.state.checks_since(since) == Checks::Outdated {
+                out.dependencies.rechecks.push(id);
+            }
+            out.dependencies
+                .passed_at
+                .insert(id, watched.state.passed_at(&watched.monitor));
+            if let Some(changed) = out.update_holds(&self.context, watched.state.incident(), now) {
                 watched.state.complete(changed);
             }
         }

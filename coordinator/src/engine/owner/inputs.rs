@@ -178,7 +178,7 @@ impl Owner {
         let id = action.monitor;
         let open = self.monitors.get(&id).and_then(|watched| {
             let name = watched.monitor.spec.name.clone();
-            Some((watched.state.incident()?.id, name))
+            Some((watched.state.incident()?.clone(), name))
         });
         out.action(action, open, now, |by, what, out| {
             self.decide(id, Input::Action(by, what), now, out)
@@ -218,6 +218,9 @@ impl Owner {
                 now,
             ));
             out.save.insert(monitor);
+            return;
+        }
+        if is_it && watched.await_checks(&self.context, &row, now, out) {
             return;
         }
         watched.state.refresh_incident(now);

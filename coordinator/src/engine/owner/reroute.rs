@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use vigilmon_common::decide::Status;
+use vigilmon_common::notify::hold::Checks;
 use vigilmon_common::time::Time;
 
 use super::{Owner, STEPS_WARM_UP, Watched};
@@ -42,9 +43,9 @@ impl Owner {
             let Some(watched) = self.monitors.get_mut(&id) else {
                 continue;
             };
-            let Some(incident) = watched.state.incident() else {
+            if watched.state.incident().is_none() {
                 continue;
-            };
+            }
             let project = self.context.projects.get(watched.monitor.project);
             let directory = project.directory.read();
             let (routing, routes_are_current) =
@@ -53,8 +54,10 @@ impl Owner {
                     let is_current = has_current_routes(&routing, &directory);
                     (routing, is_current)
                 });
-            // A flapping monitor that is up for now must not be reported as down.
-            if incident.up_since().is_some()
+            let since = out
+                .dependencies
+                .last_silence_end(&self.context, project.id, now);
+            if watched.state.checks_since(since) != Checks::Failing
                 || watched.awaits_results(self.started, now)
                 || !routes_are_current
                 || !watched.is_current(&directory)

@@ -9,7 +9,9 @@ use vigilmon_common::silence::SilenceDraft;
 use super::*;
 use crate::engine::testkit::every;
 
+mod combinations;
 mod network;
+mod properties;
 
 use network::{Network, draft, hourly};
 
@@ -52,8 +54,46 @@ impl Network {
         saved.await.unwrap();
     }
 
+    /// Routes a monitor to `ops`, and to `phone` after a delay.
+    async fn escalate(&self, monitor: &str, seconds: u64) {
+        let step = StepDraft {
+            after: secs(seconds),
+            to: vec!["phone".to_owned()],
+        };
+        self.route(RouteDraft {
+            name: monitor.to_owned(),
+            monitors: vec![monitor.to_owned()],
+            then: vec![step],
+            ..route("ops")
+        })
+        .await;
+    }
+
+    /// Acknowledges a monitor's open incident, if it has one.
+    async fn acknowledge(&self, name: &str, note: &str) {
+        let engine = &self.scene.engine;
+        for incident in engine.incidents(true) {
+            if matches!(&incident.subject, Subject::Monitor(it) if it.name == name) {
+                engine
+                    .acknowledge(by(), incident.id, note.to_owned())
+                    .await
+                    .unwrap();
+            }
+        }
+    }
+
     async fn silence(&self, monitors: &[&str], seconds: u64) {
+        self.mute(None, monitors, seconds).await;
+    }
+
+    async fn maintenance(&self, monitors: &[&str], seconds: u64) {
+        let name = format!("work-{}", self.scene.now().as_millis());
+        self.mute(Some(name), monitors, seconds).await;
+    }
+
+    async fn mute(&self, maintenance: Option<String>, monitors: &[&str], seconds: u64) {
         let draft = SilenceDraft {
+            maintenance,
             monitors: monitors.iter().map(|&it| it.to_owned()).collect(),
             span: Some(secs(seconds)),
             ..SilenceDraft::default()
@@ -264,16 +304,13 @@ async fn a_channel_that_does_not_receive_the_ancestor_is_not_held() {
 }
 
 #[tokio::test]
-async fn a_silenced_ancestor_holds_only_what_is_still_waiting_when_the_silence_ends() {
-    for (silenced, during) in [
-        (&["router"][..], &["ops: web opened"][..]),
-        (&["router", "web"], &[]),
-    ] {
+async fn a_silenced_ancestor_holds_its_dependents() {
+    for silenced in [&["router"][..], &["router", "web"]] {
         let mut network = Network::start([draft("router", &[]), draft("web", &["router"])]).await;
         network.silence(silenced, 60).await;
         network.fail(&["router", "web"]);
         network.pass(50).await;
-        assert_eq!(network.sent(), during);
+        assert_eq!(network.sent(), NOTHING);
         network.pass(60).await;
         assert_eq!(network.sent(), ["ops: router opened"]);
     }

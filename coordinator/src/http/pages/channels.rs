@@ -51,6 +51,7 @@ impl Row {
 #[derive(Template)]
 #[template(path = "pages/channels.html", blocks = ["main"])]
 struct ChannelsPage {
+    gaps: Vec<String>,
     frame: Frame,
     silences: Silences,
     rows: Vec<Row>,
@@ -70,7 +71,9 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         rows.collect()
     };
     let silences = Silences::active(&ctx, None);
+    let gaps = super::routing::gaps(&ctx);
     let page = ChannelsPage {
+        gaps,
         frame,
         silences,
         rows,

@@ -55,6 +55,7 @@ impl Links {
 pub(super) struct Dependencies {
     pub(super) parents: Links,
     pub(super) dependents: Links,
+    pub(super) holds_alerts: bool,
 }
 
 impl Dependencies {
@@ -62,6 +63,7 @@ impl Dependencies {
     pub(super) fn of(ctx: &Viewer, id: MonitorId) -> Self {
         let graph = Arc::clone(ctx.resources().dependencies());
         Self {
+            holds_alerts: api::dependency::held_count(ctx, id) > 0,
             parents: Links::new(ctx, graph.parents(id), |id| is_down(ctx, id)),
             dependents: Links::new(ctx, &graph.dependents(id), |id| is_down(ctx, id)),
         }

@@ -10,6 +10,7 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_common::dependency;
 use vigilmon_common::duration;
+use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::monitor::ServerUrl;
 use vigilmon_common::problem::{Problem, Problems};
@@ -29,7 +30,7 @@ mod password;
 mod untouched;
 
 pub(super) use given::{Given, Sent};
-pub(super) use layout::{ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, Values, look};
+pub(super) use layout::{ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, NOTIFY, Values, look};
 use password::PasswordInput;
 
 /// The group of the keys that a layout does not name.
@@ -56,6 +57,7 @@ struct Leaf<M: 'static> {
 /// What there is to choose from.
 #[derive(Default)]
 pub(super) struct Lists {
+    notify_hint: String,
     /// By id, with their names.
     channels: Vec<(String, String)>,
     regions: Vec<(String, String)>,
@@ -212,6 +214,21 @@ impl Fields {
     }
 }
 
+/// Who is notified apart from the channels that are selected under [`NOTIFY`].
+fn notify_hint(directory: &Resources) -> String {
+    let routed: BTreeSet<_> = directory.routes().values().flat_map(|it| &it.to).collect();
+    let names = routed
+        .iter()
+        .filter_map(|id| Some(directory.channels().get(id)?.name.as_str()));
+    match routed.is_empty() {
+        true => "Only the selected channels are notified. Select none to notify all.".to_owned(),
+        false => format!(
+            "Matching routes also notify their channels: {}.",
+            abbreviated(names.collect::<BTreeSet<_>>().into_iter())
+        ),
+    }
+}
+
 impl Lists {
     pub(super) fn of(directory: &Resources, layout: &Layout) -> Self {
         let watched = layout
@@ -227,6 +244,7 @@ impl Lists {
                 .map(|region| (region.to_string(), directory.display_name(&region)))
                 .collect(),
             watched: watched.into_iter().flatten().collect(),
+            notify_hint: notify_hint(directory),
         }
     }
 
@@ -422,7 +440,11 @@ impl<M: Default + 'static> Form<M> {
             label: look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned()),
             hint: look
                 .and_then(|look| look.hint)
-                .unwrap_or(leaf.key.help)
+                .unwrap_or(if leaf.path == NOTIFY.path {
+                    &lists.notify_hint
+                } else {
+                    leaf.key.help
+                })
                 .to_owned(),
             like: if like.is_empty() { default } else { like }.to_owned(),
             wrong,

@@ -60,6 +60,7 @@ struct HeardRow {
 #[derive(Template)]
 #[template(path = "pages/routing.html", blocks = ["main"])]
 struct RoutingPage {
+    gaps: Vec<String>,
     frame: Frame,
     silences: Silences,
     rows: Vec<Row>,
@@ -98,9 +99,11 @@ pub(super) async fn page(
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let silences = Silences::active(&ctx, None);
+    let gaps = gaps(&ctx);
     let down_ancestors = api::dependency::current_outages(&ctx, &of);
     let directory = ctx.resources();
     let page = RoutingPage {
+        gaps,
         silences,
         frame,
         rows: routes
@@ -116,6 +119,14 @@ pub(super) async fn page(
     };
     drop(directory);
     wanted.answer(&page.frame, &page, &page.as_main())
+}
+
+/// The warnings about channels and events that the routes leave out.
+pub(super) fn gaps(ctx: &Viewer) -> Vec<String> {
+    let gaps = api::route::gaps(ctx);
+    gaps.problems()
+        .map(|(text, remedy)| super::fields::sentences(&text, remedy))
+        .collect()
 }
 
 fn without_audience(directory: &Resources, routing: &Routing) -> (Vec<String>, usize) {
@@ -212,7 +223,7 @@ fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
     let by = heard.by.iter().map(|by| match by {
         By::Route(id) => format!("route {}", route(id)),
         By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
-        By::Notify => "listed under Additional channels".to_owned(),
+        By::Notify => "listed under Notify channels".to_owned(),
         By::Default => "no routes exist, so every channel is notified".to_owned(),
     });
     let mut why = by.collect::<Vec<_>>().join(", ");

@@ -49,7 +49,13 @@ fn only_the_root_cause_is_notified_until_it_stops_holding() {
     wait_for_delivery(&scene, "suppressed", &why);
     assert_eq!(scene.told("web"), [""; 0]);
 
-    scene.cli.ok(&["monitor", "pause", "router"]);
+    let explained = scene.cli.json(&["route", "explain", "web"]);
+    assert_eq!(explained["scopes"][0]["heard"][0]["held"], held);
+    let warning = scene.cli.run(&["monitor", "pause", "router"]).err;
+    assert!(
+        warning.contains("releases the held notifications of 1 failing dependent"),
+        "{warning}"
+    );
     scene.wait_for("incident.opened", "web");
     assert_eq!(scene.told("shop"), [""; 0]);
 }

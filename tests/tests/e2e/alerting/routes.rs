@@ -291,7 +291,8 @@ fn a_change_names_whom_it_leaves_without_a_channel() {
     let alarms = doctor.iter().filter(|row| row["check"] == "alarms");
     let texts: Vec<&str> = alarms.filter_map(|row| row["text"].as_str()).collect();
     let told = |name| format!("no channel is notified when {name} fails");
-    assert_eq!(texts, ["blog", "nightly", "shop"].map(told));
+    assert_eq!(texts[..3], ["blog", "nightly", "shop"].map(told));
+    assert_eq!(texts[3..], ["no route sends alerts to mail"]);
 
     silent(&["route", "add", "all", "--to", MAIL]);
     let removed = scene.cli.json(&["route", "remove", "all"]);

@@ -93,7 +93,22 @@ fn a_certificate_that_ends_soon_warns_once_also_over_a_restart() {
     let mut scene = Scene::with_email();
     let url = format!("https://localhost:{port}/");
     let trusting = ["--ip", "4", "--tls-ca", trusted.to_str().unwrap()];
+    // The warning is less severe than an outage, so it matches no route.
+    scene.cli.ok(&[
+        "route",
+        "add",
+        "outages",
+        "--severity",
+        "critical",
+        "--to",
+        "hook,mail",
+    ]);
     scene.watch("shop", &url, &trusting);
+    let explained = scene.cli.json(&["route", "explain", "shop"]);
+    assert_eq!(
+        explained["warnings"][0]["heard"][1]["by"][0]["route"],
+        "outages"
+    );
 
     let told = scene.wait_for(EXPIRING, "shop").body["data"].clone();
     assert!(told["incident"].is_null(), "{told}");
@@ -117,4 +132,35 @@ fn a_certificate_that_ends_soon_warns_once_also_over_a_restart() {
     scene.wait_for_status("shop", "up");
     scene.let_slots_pass(4);
     assert_eq!(scene.told("shop"), [EXPIRING], "once a threshold");
+}
+
+#[test]
+fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
+    let (scene, target) = (Scene::start(), Target::start());
+    scene
+        .cli
+        .ok(&["channel", "add", "chat", "--webhook", &target.url()]);
+    scene.watch("shop", &target.url(), &["--degraded-latency", "900ms"]);
+    let saved = scene.cli.run(&[
+        "route",
+        "add",
+        "outages",
+        "--severity",
+        "critical",
+        "--to",
+        HOOK,
+    ]);
+    let doctor = scene.cli.run(&["doctor"]);
+    for gap in [
+        "no route sends alerts to chat",
+        "no channel is warned of slow responses of shop",
+    ] {
+        assert!(saved.err.contains(gap), "{}", saved.err);
+        assert!(doctor.out.contains(gap), "{}", doctor.out);
+    }
+    assert_eq!(
+        scene.cli.run(&["route", "add", "all", "--to", "chat"]).err,
+        ""
+    );
+    assert!(scene.cli.run(&["doctor"]).out.contains("none unrouted"));
 }

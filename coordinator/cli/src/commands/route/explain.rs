@@ -58,6 +58,9 @@ fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
                 when(heard),
                 why(heard)
             ));
+            if !heard.held.is_empty() {
+                lines.push(format!("{:15}{}", "", heard.held));
+            }
         }
         for passed in &one.passed {
             lines.push(format!("  route {} does not match", passed.route));
@@ -115,6 +118,7 @@ fn to_json(answer: &v1::ExplainResponse) -> Value {
             "after_seconds": format::seconds(format::span(heard.after.as_ref())),
             "by": heard.by.iter().map(by).collect::<Value>(),
             "event": heard.events,
+            "held": format::text(&heard.held),
             "disabled": format::text(&heard.disabled),
         })
     };

@@ -20,7 +20,37 @@ struct Check {
     run: Run,
 }
 
+/// A delivered notification.
+#[derive(Debug)]
+pub(super) struct Delivered {
+    pub(super) at: Time,
+    pub(super) channel: String,
+    pub(super) monitor: String,
+    pub(super) event: String,
+    /// Whether it was held for longer than the checks of the ancestors.
+    pub(super) was_held: bool,
+    /// Whether the target was down at the delivery.
+    pub(super) is_down: bool,
+}
+
+/// A deliberate defect, which a property must detect.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Mutant {
+    /// The outbox is not woken when a hold ends.
+    ReleaseIgnored,
+    /// A silenced notification counts as undelivered, so its incident holds nothing.
+    SilencedIsUndelivered,
+    /// A requested check repeats the failure of the last scheduled one.
+    StaleRechecks,
+}
+
 pub(super) struct Network {
+    pub(super) mutant: Option<Mutant>,
+    pub(super) delivered: Vec<Delivered>,
+    /// How many of them [`Self::sent`] has returned.
+    reported: usize,
+    held: BTreeSet<u64>,
+    failed_last_slot: BTreeMap<MonitorId, bool>,
     pub(super) scene: Scene,
     agents: Vec<Agent>,
     /// The monitors whose checks fail, by name.
@@ -33,8 +63,6 @@ pub(super) struct Network {
     checks: Vec<Check>,
     outbox: Delivery,
     rows_seen: usize,
-    /// The notifications since the last call of [`Self::sent`].
-    sent: Vec<String>,
 }
 
 /// A monitor that is checked every 10 seconds. All monitors share one host, and so one budget.
@@ -74,7 +102,11 @@ impl Network {
             checks: Vec::new(),
             outbox: Delivery::new(Limits::default()),
             rows_seen: 0,
-            sent: Vec::new(),
+            mutant: None,
+            delivered: Vec::new(),
+            reported: 0,
+            held: BTreeSet::new(),
+            failed_last_slot: BTreeMap::new(),
         };
         network.connect().await;
         network.scene.channel("ops").await;
@@ -133,7 +165,11 @@ impl Network {
 
     /// The notifications since the last call, as `channel: monitor event`.
     pub(super) fn sent(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.sent)
+        let from = std::mem::replace(&mut self.reported, self.delivered.len());
+        self.delivered[from..]
+            .iter()
+            .map(|it| format!("{}: {} {}", it.channel, it.monitor, it.event))
+            .collect()
     }
 
     /// The reasons of the suppressed notifications.
@@ -173,6 +209,8 @@ impl Network {
         for monitor in self.monitors() {
             let slot = self.next_slot.entry(monitor.id).or_insert(now);
             if *slot <= now {
+                self.failed_last_slot
+                    .insert(monitor.id, self.down.contains(monitor.spec.name.as_str()));
                 *slot = now + monitor.spec.interval;
                 self.checks
                     .extend((0..self.agents.len()).map(|agent| Check {
@@ -221,6 +259,8 @@ impl Network {
     fn result(&self, agent: AgentId, check: &Check) -> Option<CheckResult> {
         let monitor = self.scene.engine.monitor(&check.monitor.to_string()).ok()?;
         let name = monitor.spec.name.as_str();
+        let is_stale =
+            self.mutant == Some(Mutant::StaleRechecks) && self.failed_last_slot[&monitor.id];
         (!self.unanswered.contains(name)).then(|| CheckResult {
             monitor: monitor.id,
             agent,
@@ -229,7 +269,11 @@ impl Network {
             started: self.scene.now(),
             took: Duration::ZERO,
             lateness: Duration::ZERO,
-            outcome: if self.down.contains(name) { down() } else { UP },
+            outcome: if is_stale || self.down.contains(name) {
+                down()
+            } else {
+                UP
+            },
             phases: Phases::default(),
             observation: None,
             certificate: None,
@@ -239,9 +283,21 @@ impl Network {
 
     /// Returns whether an owner was given a row to evaluate.
     async fn deliver(&mut self) -> bool {
-        let incidents = self.scene.take_changed_holds();
+        let mut incidents = self.scene.take_changed_holds();
+        if self.mutant == Some(Mutant::ReleaseIgnored) {
+            incidents.clear();
+        }
         let rows = self.scene.rows().split_off(self.rows_seen);
         self.rows_seen += rows.len();
+        for row in rows
+            .iter()
+            .filter(|it| it.is_held() && !it.last_error.contains("confirmation"))
+        {
+            self.held.insert(row.id);
+            if row.is_silenced() && self.mutant == Some(Mutant::SilencedIsUndelivered) {
+                self.scene.engine.undelivered(row).await;
+            }
+        }
         let has_due_rows = self.feed(Input::Added(rows)).await;
         self.feed(Input::HoldsChanged(incidents)).await || has_due_rows
     }
@@ -256,9 +312,14 @@ impl Network {
             for row in effects.attempts {
                 let channel = Channels::channel(engine, row.channel).unwrap().name;
                 if let Some(monitor) = Body::from_json(&row.body).unwrap().data.monitor {
-                    let event = row.event.trim_start_matches("incident.");
-                    self.sent
-                        .push(format!("{channel}: {} {event}", monitor.name));
+                    self.delivered.push(Delivered {
+                        at: self.scene.now(),
+                        channel: channel.to_string(),
+                        event: row.event.trim_start_matches("incident.").to_owned(),
+                        was_held: self.held.contains(&row.id),
+                        is_down: self.down.contains(&monitor.name),
+                        monitor: monitor.name,
+                    });
                 }
                 inputs.push(Input::Finished {
                     row: row.id,

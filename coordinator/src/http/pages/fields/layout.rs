@@ -70,6 +70,9 @@ pub(crate) const ANNOTATIONS: Group = Group {
     ],
 };
 
+/// The channels of a monitor or heartbeat.
+pub(crate) const NOTIFY: Look = look("notify", "Notify channels").channels();
+
 /// The parents of a monitor or heartbeat.
 pub(crate) const DEPENDENCIES: Group = Group {
     title: "Dependencies",

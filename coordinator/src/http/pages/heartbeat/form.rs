@@ -12,7 +12,7 @@ use super::given::{read, select_schedule};
 use crate::api::heartbeat::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Viewer};
 use crate::http::pages::fields::{
-    ANNOTATIONS, DEPENDENCIES, Form, Given, Group, Layout, Look, Sent, look,
+    ANNOTATIONS, DEPENDENCIES, Form, Given, Group, Layout, Look, NOTIFY, Sent, look,
 };
 use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
 use crate::http::pages::heartbeats::path;
@@ -24,7 +24,7 @@ const RENAME_HINT: &str =
 const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 
 #[rustfmt::skip] // One or two lines per field.
-const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [Look; 7] {
+const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [Look; 8] {
     [
         look("name", "Name").like("nightly-backup").hint(name_hint),
         look("kind", "Schedule").hint(schedule_hint)
@@ -37,6 +37,7 @@ const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [L
         look("grace", "Grace period").like("none (10m for cron)")
             .hint("How late a ping can be before an incident opens."),
         look("severity", "Severity").hint(""),
+        NOTIFY,
     ]
 }
 
@@ -50,8 +51,6 @@ const ADVANCED: Group = Group {
         look("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),
         look("labels", "Labels").like("team=data")
             .hint("One key=value pair per line. Used for routing and filtering."),
-        look("notify", "Additional channels").channels()
-            .hint("Notified in addition to the channels that routes select."),
     ],
 };
 

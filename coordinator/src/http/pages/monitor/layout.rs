@@ -8,7 +8,7 @@ use vigilmon_proto::keys::ValueType;
 use vigilmon_proto::keys::check::{CONNECTION, CheckType, SpecKey};
 
 use crate::http::pages::fields::{
-    ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, look, sentences, title,
+    ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, NOTIFY, look, sentences, title,
 };
 
 /// The name of the HTTP form that has the assertions on the body at the top.
@@ -41,9 +41,6 @@ const MORE: Group = Group {
         look("labels", "Labels")
             .like("team=web")
             .hint("One key=value pair per line. Used for routing and filtering."),
-        look("notify", "Additional channels")
-            .channels()
-            .hint("Notified in addition to the channels that routes select."),
     ],
 };
 
@@ -94,6 +91,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         look("down_after", "Alert after being down for")
             .hint("Shorter outages are ignored. Example: 3m."),
         look("severity", "Severity").hint("Severity of this monitor's incidents."),
+        NOTIFY,
     ]);
     let mut groups = vec![Group {
         title: "",

@@ -1,0 +1,107 @@
+//! Selects the channels for which an ancestor's alert is a substitute for a dependent's.
+//!
+//! It must be at least as severe, and no later. A maintenance window of the ancestor covers its channels
+//! regardless, because the outage is planned.
+
+use super::{COALESCE, Outage};
+use crate::id::ChannelId;
+use crate::incident::Incident;
+use crate::notify::matching::{Case, silenced, silences};
+use crate::notify::routing::Routing;
+use crate::notify::steps;
+use crate::time::Time;
+
+/// The incident of a dependent, or one that it might have.
+#[derive(Clone, Copy, Debug)]
+pub struct Dependent<'a> {
+    /// What routes compare.
+    pub case: Case<'a>,
+    /// The time from which its escalation steps count.
+    pub opened_at: Time,
+    /// Whether any channel has been notified of it.
+    pub is_notified: bool,
+}
+
+impl<'a> Dependent<'a> {
+    pub(super) fn of(incident: &'a Incident) -> Self {
+        Self {
+            case: Case::of(incident),
+            opened_at: opened_at(incident),
+            is_notified: incident.told.iter().any(|it| it.opened),
+        }
+    }
+}
+
+/// Changes the `outage` of `ancestor` so that it lists the channels that it holds for this dependent.
+pub fn limit(
+    outage: &mut Outage,
+    ancestor: &Incident,
+    dependent: &Dependent<'_>,
+    routing: &Routing,
+    now: Time,
+) {
+    let case = Case::of(ancestor);
+    let at = outage.recovered_at.unwrap_or(now);
+    let is_silenced = |to: &ChannelId| silenced(&case, Some(*to), routing, at).is_some();
+    if !outage.is_ongoing() {
+        // A resolved incident no longer lists the notifications that a silence held.
+        outage
+            .channels
+            .extend(routing.channels.keys().copied().filter(is_silenced));
+    }
+    if ancestor.severity < dependent.case.severity {
+        outage.channels.clear();
+        outage.escalation.clear();
+    }
+    if ancestor.acknowledged_by.is_none() {
+        outage.escalation.retain(|to| {
+            is_silenced(to)
+                || escalates_first(ancestor, outage.recovered_at, dependent, *to, routing)
+        });
+    }
+    for window in silences(&case, routing, at)
+        .map(|it| it.silence)
+        .filter(|it| it.maintenance.is_some())
+    {
+        if window.severity.is_empty() || window.severity.contains(&dependent.case.severity) {
+            let is_covered =
+                |to: &&ChannelId| window.channels.is_empty() || window.channels.contains(to);
+            outage
+                .channels
+                .extend(routing.channels.keys().filter(is_covered));
+        }
+    }
+}
+
+/// Whether the ancestor escalates to a channel no later than the dependent, apart from the time to check it.
+fn escalates_first(
+    ancestor: &Incident,
+    recovered_at: Option<Time>,
+    dependent: &Dependent<'_>,
+    to: ChannelId,
+    routing: &Routing,
+) -> bool {
+    let delay = |case| {
+        Some(
+            steps::wanted(case, routing, |it| it != to)
+                .get(&to)?
+                .first
+                .after,
+        )
+    };
+    let case = Case::of(ancestor);
+    let (Some(ancestor_delay), Some(own_delay)) = (delay(&case), delay(&dependent.case)) else {
+        return false;
+    };
+    let due = opened_at(ancestor) + ancestor_delay;
+    if recovered_at.is_some_and(|at| at < due) {
+        return false;
+    }
+    let failed_together =
+        !dependent.is_notified || ancestor.failing_since() <= dependent.opened_at + COALESCE * 2;
+    due <= dependent.opened_at + own_delay || (failed_together && ancestor_delay <= own_delay)
+}
+
+fn opened_at(incident: &Incident) -> Time {
+    steps::beginning(incident).map_or(incident.decided_at, |it| it.at)
+}

@@ -1,0 +1,106 @@
+//! What holds the notifications of a monitor or heartbeat, or would hold them if it failed now.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::{Dependencies, Hold, HoldPhase, Incident};
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::dependencies::coverage::{self, Dependent};
+use vigilmon_common::notify::dependencies::{Kind, Outage, is_unrelated};
+use vigilmon_common::notify::explain::{Explanation, Heard};
+use vigilmon_common::notify::hold::{self, Checks};
+use vigilmon_common::notify::matching::Case;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::time::Time;
+
+use super::Viewer;
+use super::dependency::{open_incidents, open_outages};
+
+/// The arguments of [`hold::reason`] for one monitor or heartbeat.
+pub(super) struct Holds {
+    name: Name,
+    labels: BTreeMap<String, String>,
+    pub(super) dependencies: Dependencies,
+    checks: Checks,
+    routing: Arc<Routing>,
+    now: Time,
+}
+
+impl Holds {
+    pub(super) fn of(ctx: &Viewer, reference: &str) -> Option<Self> {
+        let (monitor, heartbeat) = (ctx.monitor(reference).ok(), ctx.heartbeat(reference).ok());
+        let watched = monitor
+            .as_deref()
+            .map(Watched::from)
+            .or(heartbeat.as_deref().map(Watched::from))?;
+        let open = open_incidents(ctx).remove(&watched.id);
+        let dependencies = match &open {
+            Some(incident) => incident.scheduled.dependencies.clone(),
+            None => Dependencies {
+                holds: open_outages(ctx, watched.id)
+                    .iter()
+                    .filter_map(|(id, it)| expected_hold(ctx, &watched, *id, it))
+                    .collect(),
+                ..Dependencies::default()
+            },
+        };
+        Some(Self {
+            name: watched.name.clone(),
+            labels: watched.labels.clone(),
+            dependencies,
+            checks: match open.and_then(|it| it.up_since()) {
+                Some(_) => Checks::Passing,
+                None => Checks::Failing,
+            },
+            routing: ctx.routing(),
+            now: ctx.now(),
+        })
+    }
+
+    /// Why one channel of an explanation is held.
+    pub(super) fn reason(&self, of: &Explanation, heard: &Heard) -> Option<String> {
+        let case = Case::outage(&self.name, &self.labels, of.severity);
+        let to = (
+            heard.channel,
+            heard.after.map_or(Kind::Opening, |_| Kind::FollowUp),
+        );
+        let reason = hold::reason(
+            &case,
+            to,
+            &self.dependencies,
+            self.checks,
+            &self.routing,
+            self.now,
+        )?;
+        (of.warning.is_none() || matches!(reason, hold::Reason::Silence(_)))
+            .then(|| reason.to_string())
+    }
+}
+
+/// The hold that an ancestor's incident would have on a dependent that has passed its checks until now.
+fn expected_hold(
+    ctx: &Viewer,
+    dependent: &Watched<'_>,
+    ancestor: MonitorId,
+    incident: &Incident,
+) -> Option<Hold> {
+    let (routing, now) = (ctx.routing(), ctx.now());
+    let mut outage = Outage::of(incident, &routing, now)
+        .filter(|it| it.is_ongoing() && !is_unrelated(incident, now))?;
+    let dependent = Dependent {
+        case: Case::outage(dependent.name, dependent.labels, dependent.severity),
+        opened_at: now,
+        is_notified: false,
+    };
+    coverage::limit(&mut outage, incident, &dependent, &routing, now);
+    Some(Hold {
+        ancestor,
+        name: ctx.directory().watched_name(ancestor)?.to_string(),
+        channels: outage.channels,
+        escalation: outage.escalation,
+        phase: HoldPhase::Down,
+        interruptions: 0,
+    })
+}

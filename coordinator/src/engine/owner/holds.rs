@@ -1,0 +1,87 @@
+//! Holds due notifications until a monitor's checks confirm them. The rules are in [`hold`].
+
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::IncidentStatus;
+use vigilmon_common::notify::hold::{self, Checks};
+use vigilmon_common::notify::matching::concerns;
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::time::Time;
+
+use super::Watched;
+use crate::engine::context::EngineContext;
+use crate::engine::pending_commit::PendingCommit;
+
+/// The state of a monitor when one of its rows was last held for its checks.
+pub(super) struct AwaitedChecks {
+    incident: IncidentId,
+    since: Time,
+    checks: Checks,
+    verified_at: Time,
+}
+
+impl Watched {
+    /// Returns whether a due row of the open incident was held.
+    pub(super) fn await_checks(
+        &mut self,
+        context: &EngineContext,
+        row: &Row,
+        now: Time,
+        out: &mut PendingCommit,
+    ) -> bool {
+        let routing = out.routing(context, self.monitor.project);
+        // A silence may have been ended after `now` was read.
+        let mut since = hold::last_silence_end(&routing, context.clock.now());
+        // An edit can take a monitor out of a silence.
+        if row.is_silenced() && self.monitor.updated_at <= now {
+            since = since.max(self.monitor.updated_at);
+        }
+        let checks = self.state.checks_since(since);
+        let Some(incident) = self.state.incident() else {
+            return false;
+        };
+        let Some(row) = hold::await_checks(row, incident, checks, &routing, now) else {
+            return false;
+        };
+        out.row(row);
+        if checks == Checks::Outdated {
+            out.dependencies.rechecks.push(self.monitor.id);
+        }
+        let (incident, verified_at) = (incident.id, self.state.verified_at());
+        self.awaited = Some(Box::new(AwaitedChecks {
+            incident,
+            since,
+            checks,
+            verified_at,
+        }));
+        true
+    }
+
+    /// Has those rows evaluated again if an input has changed what they wait for.
+    pub(super) fn wake_held_rows(&mut self, out: &mut PendingCommit) {
+        let state = &self.state;
+        let changed = self.awaited.take_if(|awaited| {
+            state
+                .incident()
+                .is_none_or(|it| it.id != awaited.incident || it.status != IncidentStatus::Open)
+                || state.checks_since(awaited.since) != awaited.checks
+                || state.verified_at() != awaited.verified_at
+        });
+        out.dependencies
+            .changed
+            .extend(changed.map(|it| it.incident));
+    }
+
+    /// Call this before an input that can open an incident or change its scope.
+    pub(super) fn update_maintenance(&mut self, context: &EngineContext, now: Time) {
+        let (routing, spec) = (
+            context.projects.get(self.monitor.project).routing(),
+            &self.monitor.spec,
+        );
+        self.state
+            .set_in_maintenance(routing.silences.iter().any(|it| {
+                it.is_planned_downtime()
+                    && concerns(it, &spec.name, &spec.labels, spec.severity)
+                    && it.holds_until(now).is_some()
+            }));
+    }
+}
