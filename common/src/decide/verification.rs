@@ -134,16 +134,10 @@ impl MonitorState {
     pub fn passed_at(&self, monitor: &Monitor) -> Option<Time> {
         let failed_at = self.incident()?.failing_since();
         let streaks = self.voters.iter().filter_map(|it| it.streak.as_ref());
-        let passed = streaks.filter_map(|it| {
-            if it.is_down() {
-                it.other
-            } else {
-                Some(it.started)
-            }
-        });
+        let passed = streaks.filter(|it| it.is_down()).filter_map(|it| it.other);
         // A restart loses the results. A failed check in the previous interval would have started the incident.
         let presumed =
-            Some(failed_at - monitor.spec.interval).filter(|at| *at >= monitor.created_at);
+            Some(failed_at - monitor.spec.interval).filter(|at| *at >= monitor.updated_at);
         passed.filter(|at| *at <= failed_at).max().or(presumed)
     }
 

@@ -17,6 +17,7 @@ use std::time::Duration;
 use crate::decide::Constants;
 use crate::id::{ChannelId, MonitorId};
 use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
+use crate::notify::matching::{Case, silences};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::time::Time;
@@ -112,6 +113,7 @@ pub fn evaluate<'a>(
 ) -> Update {
     let holds = incident.scheduled.dependencies.holds.iter();
     let passed_at = holds
+        .clone()
         .filter_map(Hold::passed_at)
         .chain(observed.passed_at)
         .max();
@@ -126,8 +128,14 @@ pub fn evaluate<'a>(
                 routing,
                 now,
             );
-            if let Some(at) = passed_at.filter(|at| outage.is_ongoing() && is_unrelated(cause, *at))
-            {
+            let known = holds.clone().find(|it| it.ancestor == ancestor.id);
+            let applies = outage.is_ongoing() || known.is_some_and(Hold::is_active);
+            // A relapse of the ancestor does not explain a failure that was already unrelated.
+            let recorded = known
+                .and_then(Hold::passed_at)
+                .filter(|at| *at >= cause.decided_at + RELATED_WITHIN && Some(*at) == passed_at);
+            let found = passed_at.filter(|at| applies && is_unrelated(cause, *at, routing, now));
+            if let Some(at) = found.or(recorded) {
                 unrelated.push(Hold::unrelated(ancestor.id, ancestor.name.clone(), at));
             }
         }
@@ -142,13 +150,15 @@ pub fn evaluate<'a>(
 }
 
 /// Whether an ancestor's incident is too old to explain the failure of a dependent that passed at this time.
+/// Planned work can affect a dependent at any time.
 #[doc(hidden)]
 #[must_use]
-pub fn is_unrelated(ancestor: &Incident, passed_at: Time) -> bool {
+pub fn is_unrelated(ancestor: &Incident, passed_at: Time, routing: &Routing, now: Time) -> bool {
     let opened_at = ancestor
         .last_scoped()
         .map_or(ancestor.decided_at, |it| it.at);
     passed_at >= opened_at.max(ancestor.failing_since()) + RELATED_WITHIN
+        && !silences(&Case::of(ancestor), routing, now).any(|it| it.silence.is_planned_downtime())
 }
 
 /// Brings the record of an open incident up to date. Call it before planning any notification of the

@@ -83,7 +83,7 @@ impl Gaps {
                 "add a route, or remove what is unused",
             ),
             (
-                "no channel is warned of slow responses of",
+                "no channel receives slow response warnings for",
                 &self.slow,
                 "add a route for the event `degraded`",
             ),

@@ -88,7 +88,7 @@ fn expected_hold(
 ) -> Option<Hold> {
     let (routing, now) = (ctx.routing(), ctx.now());
     let mut outage = Outage::of(incident, &routing, now)
-        .filter(|it| it.is_ongoing() && !is_unrelated(incident, now))?;
+        .filter(|it| it.is_ongoing() && !is_unrelated(incident, now, &routing, now))?;
     let dependent = Dependent {
         case: Case::outage(dependent.name, dependent.labels, dependent.severity),
         opened_at: now,

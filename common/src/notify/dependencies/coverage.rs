@@ -3,10 +3,10 @@
 //! It must be at least as severe, and no later. A maintenance window of the ancestor covers its channels
 //! regardless, because the outage is planned.
 
-use super::{COALESCE, Outage};
+use super::{COALESCE, Outage, RELATED_WITHIN};
 use crate::id::ChannelId;
 use crate::incident::Incident;
-use crate::notify::matching::{Case, silenced, silences};
+use crate::notify::matching::{Case, picks, silenced, silences};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
 use crate::time::Time;
@@ -45,9 +45,12 @@ pub fn limit(
     let is_silenced = |to: &ChannelId| silenced(&case, Some(*to), routing, at).is_some();
     if !outage.is_ongoing() {
         // A resolved incident no longer lists the notifications that a silence held.
-        outage
-            .channels
-            .extend(routing.channels.keys().copied().filter(is_silenced));
+        outage.channels.extend(
+            picks(&case, &[], routing)
+                .iter()
+                .map(|it| it.0)
+                .filter(is_silenced),
+        );
     }
     if ancestor.severity < dependent.case.severity {
         outage.channels.clear();
@@ -97,8 +100,9 @@ fn escalates_first(
     if recovered_at.is_some_and(|at| at < due) {
         return false;
     }
-    let failed_together =
-        !dependent.is_notified || ancestor.failing_since() <= dependent.opened_at + COALESCE * 2;
+    let failed_together = opened_at(ancestor) <= dependent.opened_at + RELATED_WITHIN
+        && (!dependent.is_notified
+            || ancestor.failing_since() <= dependent.opened_at + COALESCE * 2);
     due <= dependent.opened_at + own_delay || (failed_together && ancestor_delay <= own_delay)
 }
 

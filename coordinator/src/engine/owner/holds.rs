@@ -56,7 +56,7 @@ impl Watched {
         true
     }
 
-    /// Has those rows evaluated again if an input has changed what they wait for.
+    /// Reevaluates the held rows when the checks change.
     pub(super) fn wake_held_rows(&mut self, out: &mut PendingCommit) {
         let state = &self.state;
         let changed = self.awaited.take_if(|awaited| {

@@ -153,7 +153,7 @@ fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
     let doctor = scene.cli.run(&["doctor"]);
     for gap in [
         "no route sends alerts to chat",
-        "no channel is warned of slow responses of shop",
+        "no channel receives slow response warnings for shop",
     ] {
         assert!(saved.err.contains(gap), "{}", saved.err);
         assert!(doctor.out.contains(gap), "{}", doctor.out);

@@ -192,3 +192,14 @@ async fn a_heartbeat_is_held_until_its_next_ping() {
         assert_eq!(network.sent(), expected);
     }
 }
+
+#[tokio::test]
+async fn maintenance_holds_a_later_failure_until_it_ends() {
+    let mut network = Network::start([draft("router", &[]), draft("web", &["router"])]).await;
+    network.fail_now(&["router"]).await;
+    network.maintenance(&["router"], 100).await;
+    network.pass(80).await;
+    network.fail_now(&["web"]).await;
+    assert_eq!(network.sent(), ["ops: router opened"]);
+    network.expect_between(18, 22, &["ops: web opened"]).await;
+}

@@ -289,11 +289,11 @@ impl Network {
         }
         let rows = self.scene.rows().split_off(self.rows_seen);
         self.rows_seen += rows.len();
-        for row in rows
-            .iter()
-            .filter(|it| it.is_held() && !it.last_error.contains("confirmation"))
-        {
-            self.held.insert(row.id);
+        for row in rows.iter().filter(|it| it.is_waiting()) {
+            match row.is_held() && !row.last_error.contains("confirmation") {
+                true => self.held.insert(row.id),
+                false => self.held.remove(&row.id),
+            };
             if row.is_silenced() && self.mutant == Some(Mutant::SilencedIsUndelivered) {
                 self.scene.engine.undelivered(row).await;
             }

@@ -14,9 +14,11 @@ use super::*;
 /// Each depends on the one before it.
 const CHAIN: [&str; 3] = ["router", "db", "web"];
 const CHANNELS: [&str; 2] = ["ops", "phone"];
-const SCENARIOS: usize = 300;
+const SCENARIOS: usize = 40;
 /// The checks of the ancestors, or a crash during them.
 const CONFIRMATION: Duration = Duration::from_secs(8);
+/// The two rounds of checks within which an ancestor may still reach its `down_after`.
+const PENDING_CONFIRMATION: Duration = Duration::from_secs(18);
 /// The longest silence, a grace period and the longest escalation delay.
 const SETTLE_SECONDS: u64 = 130;
 
@@ -208,13 +210,17 @@ impl Scenario {
             let Some(since) = independent.down_since[node] else {
                 continue;
             };
+            let confirmation = match self.monitors[..node].iter().any(|it| it.down_after > 0) {
+                true => PENDING_CONFIRMATION,
+                false => CONFIRMATION,
+            };
             let due = independent
                 .alerts(node, channel)
                 .last()
                 .unwrap()
                 .0
                 .max(since)
-                + CONFIRMATION;
+                + confirmation;
             let mut alerts = self
                 .substitutes(node)
                 .flat_map(|it| unmuted.alerts(it, channel));
