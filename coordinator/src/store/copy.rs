@@ -62,6 +62,7 @@ pub fn into_database(folder: &DataDir, session: &Arc<Session>) -> Result<[Conten
 pub fn into_folder(session: &Arc<Session>, folder: &DataDir) -> Result<[Contents; 2], CopyError> {
     let copied = caught(|| {
         let (state, history) = of_database(session)?;
+        folder.record_format()?;
         make(&folder.history(), |at| {
             copy_history(&history, &FjallTables::open(at)?)
         })?;

@@ -13,13 +13,14 @@ use rustix::fs::Mode;
 use rustix::process::{geteuid, umask};
 use vigilmon_runtime::{files, volume};
 
+use super::FORMAT;
 use super::postgres::DatabaseUrl;
 use crate::{keys, provision};
 
-/// The mark of our folders: which layout they have.
+/// Identifies a data directory. Its first word is the data format of the embedded stores.
 const MARK: &str = "vigilmon.format";
-/// The layout that this version writes.
-const FORMAT: &str = "1";
+/// The mark of a directory without stores. Formats up to 13 always wrote it, and reject any other.
+const INITIAL_MARK: u32 = 1;
 /// Locked while a process has the folder.
 const LOCK: &str = "lock";
 /// Says that the data is in PostgreSQL, and where: stores in the folder are out of date.
@@ -32,6 +33,8 @@ pub(super) const LOST_AND_FOUND: &str = "lost+found";
 pub struct DataDir {
     path: PathBuf,
     lock: File,
+    /// The data format in the mark when the directory was opened.
+    format: u32,
 }
 
 impl Drop for DataDir {
@@ -82,8 +85,8 @@ pub enum DataDirError {
          directory with --data", at = .folder.display())]
     NotCopied { folder: PathBuf },
     /// Another version wrote it.
-    #[error("the data directory {} has layout {found}, but this version supports {FORMAT}; run the \
-         version that wrote it or a newer one", .folder.display())]
+    #[error("the data directory {} has data format {found}, but this version supports up to \
+         {FORMAT}; run the version that wrote it or a newer one", .folder.display())]
     OtherFormat {
         /// The folder.
         folder: PathBuf,
@@ -124,14 +127,26 @@ impl DataDir {
             Err(TryLockError::Error(source)) => return Err(unusable(source)),
         }
         let found = fs::read_to_string(&mark).map_err(unusable)?;
-        if found.trim() != FORMAT {
-            let found = found.trim().chars().take(20).collect();
-            return Err(DataDirError::OtherFormat {
+        // An interrupted first start can leave the file empty.
+        let first_word = found.split_whitespace().next();
+        match first_word.map_or(Ok(INITIAL_MARK), str::parse) {
+            Ok(format) if format <= FORMAT => Ok(Self { path, lock, format }),
+            _ => Err(DataDirError::OtherFormat {
                 folder: path,
-                found,
-            });
+                found: found.trim().chars().take(40).collect(),
+            }),
         }
-        Ok(Self { path, lock })
+    }
+
+    /// Locks older versions out. Call this before records of the current format are written, but
+    /// no earlier, so that an upgrade that fails to start can be rolled back.
+    pub(super) fn record_format(&self) -> io::Result<()> {
+        if self.format == FORMAT {
+            return Ok(());
+        }
+        // Older versions print the first 20 characters in their error.
+        let mark = format!("{FORMAT} (version {})\n", env!("CARGO_PKG_VERSION"));
+        files::replace(&self.path.join(MARK), mark.as_bytes(), 0o600)
     }
 
     /// Where it is.
@@ -229,7 +244,7 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
     let _ = fs::set_permissions(path, Permissions::from_mode(0o700));
     let write = || {
         fs::write(path.join(".gitignore"), "*\n")?;
-        fs::write(path.join(MARK), format!("{FORMAT}\n"))?;
+        fs::write(path.join(MARK), format!("{INITIAL_MARK}\n"))?;
         File::open(path.join(MARK))?.sync_all()?;
         File::open(path)?.sync_all()
     };

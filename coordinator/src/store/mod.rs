@@ -72,7 +72,7 @@ pub type SledState = DiskState;
 
 /// The format of stored records. It grows with each change of their messages: a coordinator that does
 /// not know the format of a database never leads, since it would drop the fields that it does not know.
-pub const FORMAT: u32 = 13;
+pub const FORMAT: u32 = 14;
 
 /// A key of the state and its value, as engines keep them.
 pub type Entry = (Vec<u8>, Vec<u8>);

@@ -133,7 +133,9 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
         _ => fs::remove_dir_all(&copy).map_err(Cause::from),
     }
     .map_err(of_state)?;
-    opened
+    let opened = opened?;
+    data.record_format().map_err(|e| of_state(e.into()))?;
+    Ok(opened)
 }
 
 /// Like [`open`], but replaces a missing history with an empty one. The state is then rewritten as

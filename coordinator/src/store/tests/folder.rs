@@ -3,7 +3,8 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use crate::store::{DataDir, DataDirError};
+use super::bed::opened;
+use crate::store::{DataDir, DataDirError, FORMAT};
 
 #[test]
 fn a_new_folder_is_private_and_kept_out_of_version_control() {
@@ -68,13 +69,24 @@ fn a_folder_that_cannot_be_made_names_itself_and_the_remedy() {
 }
 
 #[test]
-fn a_folder_of_another_layout_is_refused() {
+fn a_directory_of_a_newer_format_is_rejected_with_the_required_version() {
     let folder = tempfile::tempdir().unwrap();
-    drop(DataDir::open(folder.path()).unwrap());
-    fs::write(folder.path().join("vigilmon.format"), "2\n").unwrap();
+    let mark = format!("{} (version 9.1.0)", FORMAT + 1);
+    fs::write(folder.path().join("vigilmon.format"), &mark).unwrap();
     let text = DataDir::open(folder.path()).unwrap_err().to_string();
-    assert!(
-        text.contains("has layout 2, but this version supports 1"),
-        "{text}"
-    );
+    assert!(text.contains(&format!("has data format {mark}")), "{text}");
+}
+
+#[tokio::test]
+async fn the_format_is_recorded_only_once_the_stores_have_opened() {
+    for before in ["1\n", ""] {
+        let folder = tempfile::tempdir().unwrap();
+        let mark = folder.path().join("vigilmon.format");
+        fs::write(&mark, before).unwrap();
+        let data = DataDir::open(folder.path()).unwrap();
+        assert_eq!(fs::read_to_string(&mark).unwrap(), before);
+        opened(&data).await.unwrap().stores.close().await.unwrap();
+        let after = fs::read_to_string(&mark).unwrap();
+        assert!(after.starts_with(&format!("{FORMAT} (version ")), "{after}");
+    }
 }

@@ -32,7 +32,7 @@ fn the_format_has_the_messages_that_it_had() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (13, 8_892_749_795_838_024_964),
+        (14, 8_892_749_795_838_024_964),
         "stored messages changed: raise FORMAT, and list it in docs/development/releasing.md"
     );
 }
