@@ -1,10 +1,10 @@
 //! Backups of a running coordinator.
 
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use vigilmon_proto::v1;
 
-use super::{Operator, Result, Streaming};
+use super::{ApiError, Operator, Result, Streaming};
 use crate::store::backup;
 
 /// The size of one message, in bytes. It is below gRPC's default limit.
@@ -15,11 +15,17 @@ pub(crate) async fn create(
     _: v1::BackupRequest,
 ) -> Result<Streaming<v1::BackupChunk>> {
     let checkpoint = ctx.checkpoint_heartbeats().await?;
-    let (state, version) = (&ctx.stores().state, env!("CARGO_PKG_VERSION"));
-    let file = Bytes::from(backup::of_running(state, version, ctx.now(), checkpoint).await?);
-    let starts = (0..file.len()).step_by(CHUNK);
-    Ok(Streaming::new(stream::iter(starts.map(move |at| {
-        let data = file.slice(at..file.len().min(at + CHUNK));
-        v1::BackupChunk { data }
-    }))))
+    ctx.checkpoint_uptime().await?;
+    let pieces = backup::stream(ctx.stores().clone(), ctx.now(), checkpoint).await?;
+    let chunks = pieces.map_err(ApiError::from).map_ok(|piece| {
+        let piece = Bytes::from(piece);
+        stream::iter((0..piece.len()).step_by(CHUNK).map(move |at| {
+            let data = piece.slice(at..piece.len().min(at + CHUNK));
+            Ok(v1::BackupChunk { data })
+        }))
+    });
+    Ok(Streaming {
+        messages: chunks.try_flatten().boxed(),
+        cursor: None,
+    })
 }

@@ -320,8 +320,9 @@ impl Scene {
     /// `folder`.
     pub(in crate::engine) async fn restored(self, folder: &Path, down: Duration) -> Self {
         let read_by = self.engine.checkpoint_heartbeats().await.unwrap();
-        let state = &self.stores.state;
-        let bytes = backup::of_running(state, "1", self.now(), read_by).await;
+        self.engine.checkpoint_uptime().await.unwrap();
+        let pieces = backup::stream(self.stores.clone(), self.now(), read_by).await;
+        let bytes = futures_util::TryStreamExt::try_concat(pieces.unwrap()).await;
         let file = folder.join("backup");
         std::fs::write(&file, bytes.unwrap()).unwrap();
         let data = folder.join("data");

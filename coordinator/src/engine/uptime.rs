@@ -87,7 +87,7 @@ pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyh
 
 /// Stores the end of every unevaluated period that is over. The next start would extend such a
 /// period to the restart, and discard the uptime and downtime since the last mark.
-async fn close_unjudged(context: &EngineContext) -> Result<(), StoreError> {
+pub(super) async fn close_unjudged(context: &EngineContext) -> Result<(), StoreError> {
     let all = judged(context);
     let marks = context.uptime.read().closing_marks(&all);
     if marks.is_empty() {

@@ -1,40 +1,43 @@
-//! Backups: the state as one file, and back.
+//! Backups: the state and the long-term history in one file.
 //!
-//! # The file
-//! A first line that names the format, then records: four bytes of length, big-endian, and a
-//! message of `vigilmon.store.v1`. The first record is the head, each further one a key of the
-//! state with its value; a length of 0 ends them. The last 32 bytes are the SHA-256 of all before:
-//! a file that was cut or damaged is refused before anything is written. Values are as the state
-//! keeps them: secrets in them stay sealed, and the key that opens them is not in the file.
+//! The entries of a file are the data format, the state, and then each history table after an entry
+//! with its name. Values are copied as they are stored, so secrets stay encrypted. The history can
+//! be larger than memory, so it is streamed in both directions.
 //!
-//! # A restore
-//! The whole file is read and every record decoded before the folder is touched, which must be
-//! empty. The restored state begins a new life (its epoch is new), so agents take their
-//! assignments whole and no cursor of events is taken for an old one. Results are not part of a
-//! backup; what was applied of them counts from nothing.
+//! A restore verifies the checksum and decodes the state before it writes anything. The restored
+//! state has a new epoch, so agents reload their assignments and old event cursors are rejected.
+//! Results and pings are not backed up, and their numbering starts again.
 
-use std::fs;
+mod file;
+
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
-use prost::Message;
-use sha2::{Digest, Sha256};
+use futures_util::{Stream, stream};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 use vigilmon_proto::store::v1 as pb;
 
+use self::file::{Reader, Writer, malformed};
+use super::copy::BATCH_BYTES;
 use super::data_dir::{DataDir, DataDirError};
 use super::error::Cause;
+use super::fjall_tables::FjallTables;
 use super::open::make;
 use super::record::Seal;
 use super::record::state;
 use super::sled_state;
-use super::{Entry, State, StoreError};
+use super::tables::{Table, Tables};
+use super::{Entry, FORMAT, State, StoreError, Stores};
 
-/// The first line of every backup.
-const FORMAT: &[u8] = b"vigilmon backup 1\n";
-/// The checksum at the end.
-const DIGEST_LEN: usize = 32;
+/// The key of the data format. Formats up to 13 lack it, and reject it as a state record of an
+/// unknown table. Their error names the version in the header, whereas a new first line would make
+/// them report that the file is not a backup.
+const FORMAT_KEY: &[u8] = b"format";
+/// The key of the entry that starts a history table. Neither store has a key of this length.
+const TABLE_KEY: &[u8] = b"table";
 
 /// Why a backup cannot be restored. Nothing was written then.
 #[derive(Debug, thiserror::Error)]
@@ -93,35 +96,70 @@ pub enum RestoreError {
 /// The bytes of a backup of these entries.
 #[must_use]
 pub fn write(entries: &[Entry], version: &str, now: Time) -> Vec<u8> {
-    write_heard(entries, version, now, None)
+    write_state(entries.to_vec(), version, now, None).finish()
 }
 
-fn write_heard(entries: &[Entry], version: &str, now: Time, heard: Option<Time>) -> Vec<u8> {
-    let mut out = FORMAT.to_vec();
-    let head = pb::BackupHead {
+fn write_state(entries: Vec<Entry>, version: &str, now: Time, heard: Option<Time>) -> Writer {
+    let mut writer = Writer::new(&pb::BackupHead {
         version: version.to_owned(),
         made_ms: now.as_millis(),
         heard_ms: heard.map(Time::as_millis),
-    };
-    put(&mut out, &head);
-    for (key, value) in entries {
-        let entry = pb::BackupEntry {
-            key: key.clone().into(),
-            value: value.clone().into(),
-        };
-        put(&mut out, &entry);
-    }
-    out.extend(0_u32.to_be_bytes());
-    let digest = Sha256::digest(&out);
-    out.extend(&digest[..]);
-    out
+    });
+    writer.entry((FORMAT_KEY.to_vec(), FORMAT.to_be_bytes().to_vec()));
+    entries.into_iter().for_each(|entry| writer.entry(entry));
+    writer
 }
 
-fn put(out: &mut Vec<u8>, record: &impl Message) {
-    let bytes = record.encode_to_vec();
-    let length = u32::try_from(bytes.len()).expect("a record of the state is far below 4 GiB");
-    out.extend(length.to_be_bytes());
-    out.extend(bytes);
+/// Streams a backup of both stores. The stored heartbeats must reflect all pings up to `heard`.
+pub(crate) async fn stream(
+    stores: Stores,
+    now: Time,
+    heard: Time,
+) -> Result<impl Stream<Item = Result<Vec<u8>, StoreError>>, StoreError> {
+    // Records only move from the state to the history, so this order misses none.
+    let entries = stores.state.export().await?;
+    stores.settle().await?;
+    let tables = stores.history.persistent().map(|it| it.backup_tables());
+    let version = format!("{}, data format {FORMAT}", env!("CARGO_PKG_VERSION"));
+    let export = Export {
+        writer: Some(write_state(entries, &version, now, Some(heard))),
+        tables: tables.transpose()?.unwrap_or_default().into(),
+        from: Vec::new(),
+        stores,
+    };
+    Ok(stream::try_unfold(export, |mut export| async move {
+        Ok(export.next_piece().await?.map(|piece| (piece, export)))
+    }))
+}
+
+/// The position of a backup in the history.
+struct Export {
+    stores: Stores,
+    /// `None` once the file is complete.
+    writer: Option<Writer>,
+    tables: VecDeque<Table>,
+    /// The next key of the first table.
+    from: Vec<u8>,
+}
+
+impl Export {
+    async fn next_piece(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
+        while let Some(&table) = self.tables.front()
+            && let Some(history) = self.stores.history.persistent()
+            && let Some(writer) = &mut self.writer
+        {
+            let page = history.page(table, std::mem::take(&mut self.from)).await?;
+            let Some((last, _)) = page.last() else {
+                self.tables.pop_front();
+                continue;
+            };
+            self.from = [last.as_slice(), &[0]].concat();
+            writer.entry((TABLE_KEY.to_vec(), table.name().into_bytes()));
+            page.into_iter().for_each(|entry| writer.entry(entry));
+            return Ok(Some(writer.drain()));
+        }
+        Ok(self.writer.take().map(Writer::finish))
+    }
 }
 
 /// A backup that was read and checked.
@@ -134,6 +172,8 @@ pub struct Backup {
     pub state: State,
     entries: Vec<Entry>,
     heard: Option<Time>,
+    /// The first history table, and the rest of the file.
+    history: Option<(Table, Reader)>,
 }
 
 /// Reads a backup and checks all of it.
@@ -141,23 +181,35 @@ pub struct Backup {
 /// # Errors
 /// It is none, is damaged, or holds what this version or this key cannot read.
 pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
-    let bytes = fs::read(file).map_err(|source| RestoreError::File {
-        file: file.to_owned(),
-        source,
-    })?;
-    let (head, entries) = records(&bytes).map_err(|cause| match cause {
-        None => RestoreError::Foreign(file.to_owned()),
-        Some(cause) => RestoreError::Damaged {
+    let failed = |source: io::Error| match source.kind() {
+        io::ErrorKind::InvalidData => RestoreError::Damaged {
             file: file.to_owned(),
-            cause: cause.to_owned(),
+            cause: source.to_string(),
         },
-    })?;
-    let pairs = entries.iter().map(|(key, value)| (key, value));
-    let state = state::read(pairs, seal).map_err(|cause| RestoreError::Unreadable {
+        _ => RestoreError::File {
+            file: file.to_owned(),
+            source,
+        },
+    };
+    let opened = Reader::open(file).map_err(failed)?;
+    let (head, mut reader) = opened.ok_or_else(|| RestoreError::Foreign(file.to_owned()))?;
+    let unreadable = |cause| RestoreError::Unreadable {
         file: file.to_owned(),
         version: head.version.clone(),
         cause,
-    })?;
+    };
+    let (mut entries, mut first_table) = (Vec::new(), None);
+    while first_table.is_none()
+        && let Some((key, value)) = reader.entry().map_err(failed)?
+    {
+        match key.as_slice() {
+            FORMAT_KEY => check_format(&value).map_err(unreadable)?,
+            TABLE_KEY => first_table = Some(table_named(&value).map_err(failed)?),
+            _ => entries.push((key, value)),
+        }
+    }
+    let pairs = entries.iter().map(|(key, value)| (key, value));
+    let state = state::read(pairs, seal).map_err(unreadable)?;
     let state = state.ok_or_else(|| RestoreError::Damaged {
         file: file.to_owned(),
         cause: "it contains no state".to_owned(),
@@ -168,51 +220,44 @@ pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
         state,
         entries,
         heard: head.heard_ms.map(Time::from_millis),
+        history: first_table.map(|table| (table, reader)),
     })
 }
 
-/// The records of a file; `Err(None)`: it is no backup at all.
-fn records(bytes: &[u8]) -> Result<(pb::BackupHead, Vec<Entry>), Option<&'static str>> {
-    if !bytes.starts_with(FORMAT) {
-        return Err(None);
+fn check_format(value: &[u8]) -> Result<(), StoreError> {
+    match value.try_into().map(u32::from_be_bytes) {
+        Ok(format) if format <= FORMAT => Ok(()),
+        _ => Err(StoreError::Unreadable {
+            store: "state",
+            record: "data format",
+            cause: format!("it is newer than {FORMAT}"),
+        }),
     }
-    let end = bytes
-        .len()
-        .checked_sub(DIGEST_LEN)
-        .ok_or(Some("it is truncated"))?;
-    let (body, digest) = bytes.split_at(end);
-    if Sha256::digest(body)[..] != *digest {
-        return Err(Some(
-            "checksum mismatch (the file was truncated or modified)",
-        ));
-    }
-    let mut rest = body.get(FORMAT.len()..).unwrap_or_default();
-    let malformed = Some("a record is malformed");
-    let head = take(&mut rest)?.ok_or(malformed)?;
-    let head = pb::BackupHead::decode(head).map_err(|_| malformed)?;
-    let mut entries = Vec::new();
-    while let Some(record) = take(&mut rest)? {
-        let entry = pb::BackupEntry::decode(record).map_err(|_| malformed)?;
-        entries.push((entry.key.to_vec(), entry.value.to_vec()));
-    }
-    Ok((head, entries))
 }
 
-/// The next record; `None` at their end.
-fn take<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Option<&'static str>> {
-    let cut = Some("a record is truncated");
-    let (length, behind) = rest.split_first_chunk::<4>().ok_or(cut)?;
-    let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| cut)?;
-    if length == 0 {
-        return Ok(None);
+fn table_named(name: &[u8]) -> io::Result<Table> {
+    Table::named(&String::from_utf8_lossy(name)).ok_or_else(malformed)
+}
+
+fn restore_history(mut table: Table, mut reader: Reader, to: &dyn Tables) -> Result<(), Cause> {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    while let Some((key, value)) = reader.entry()? {
+        if key == TABLE_KEY {
+            table = table_named(&value)?;
+            continue;
+        }
+        if bytes >= BATCH_BYTES {
+            to.write(std::mem::take(&mut batch), false)?;
+            bytes = 0;
+        }
+        bytes += key.len() + value.len();
+        batch.push((table, key, Some(value)));
     }
-    let (record, behind) = behind.split_at_checked(length).ok_or(cut)?;
-    *rest = behind;
-    Ok(Some(record))
+    to.write(batch, true)
 }
 
 impl Backup {
-    /// Makes the state of an empty folder of this backup; `keys` are files that belong beside it.
+    /// Creates the stores in an empty directory; `keys` are files that belong beside it.
     ///
     /// # Errors
     /// The folder is not empty or cannot be written.
@@ -230,6 +275,12 @@ impl Backup {
         };
         for (name, bytes) in keys {
             write_key(&data.path().join(name), bytes).map_err(|e| disk(e.into()))?;
+        }
+        data.record_format().map_err(|e| disk(e.into()))?;
+        // The state comes last, so that an interrupted restore cannot start without its history.
+        if let Some((table, reader)) = self.history {
+            let create = |at: &Path| restore_history(table, reader, &FjallTables::open(at)?);
+            make(&data.history(), create).map_err(disk)?;
         }
         let writes = state::restored(self.entries, epoch, self.heard, &self.state);
         make(&data.state(), |at| sled_state::create_of(at, writes)).map_err(disk)
@@ -289,10 +340,32 @@ pub async fn of_running(
     now: Time,
     heard: Time,
 ) -> Result<Vec<u8>, StoreError> {
-    Ok(write_heard(
-        &store.export().await?,
-        version,
-        now,
-        Some(heard),
-    ))
+    Ok(write_state(store.export().await?, version, now, Some(heard)).finish())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Plain;
+
+    #[test]
+    fn a_backup_of_a_newer_format_is_rejected_with_the_required_version() {
+        let newer = (FORMAT_KEY.to_vec(), (FORMAT + 1).to_be_bytes().to_vec());
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, write(&[newer], "9.1.0", Time::EPOCH)).unwrap();
+        let error = read(file.path(), &Plain).err().unwrap().to_string();
+        assert!(error.contains("is newer than"), "{error}");
+        assert!(
+            error.contains("the version that wrote it (9.1.0)"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn a_version_that_reads_every_entry_as_state_rejects_a_backup() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, write(&[], "1", Time::EPOCH)).unwrap();
+        let (_, mut reader) = Reader::open(file.path()).unwrap().unwrap();
+        assert!(state::read(reader.entry().unwrap().into_iter(), &Plain).is_err());
+    }
 }

@@ -16,7 +16,7 @@ use super::tables::{END, Tables};
 use super::{CommitNo, DataDir, Entry, sled_state};
 
 /// Bytes of one write.
-const BATCH_BYTES: usize = 2 << 20;
+pub(super) const BATCH_BYTES: usize = 2 << 20;
 
 /// Why a copy ended early.
 #[derive(Debug, thiserror::Error)]

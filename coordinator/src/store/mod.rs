@@ -388,6 +388,12 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn drop_before(&self, time: Time) -> Result<(), StoreError>;
 
+    /// This store, if it is on disk or in PostgreSQL. Backups and log retention work on its tables.
+    #[doc(hidden)]
+    fn persistent(&self) -> Option<&DiskHistory> {
+        None
+    }
+
     /// Bytes on disk.
     ///
     /// # Errors

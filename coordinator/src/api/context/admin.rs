@@ -101,5 +101,6 @@ impl Operator {
 
     delegate! {
         pub(in crate::api) async fn checkpoint_heartbeats() -> Result<Time, CommandError>;
+        pub(in crate::api) async fn checkpoint_uptime() -> Result<(), CommandError>;
     }
 }

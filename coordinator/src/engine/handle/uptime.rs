@@ -12,7 +12,7 @@ use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, Upt
 use super::Handle;
 use crate::engine::command::CommandError;
 use crate::engine::older_marks::OlderMarks;
-use crate::engine::uptime::{of_heartbeat, of_monitor};
+use crate::engine::uptime::{close_unjudged, of_heartbeat, of_monitor};
 
 /// The uptime of each span of [`LATELY`].
 pub type UptimeLately = [Uptime; LATELY.len()];
@@ -29,6 +29,12 @@ pub struct Watched {
 }
 
 impl Handle {
+    /// Stores the marks that a shutdown would store, so that a backup has the current figures.
+    pub(crate) async fn checkpoint_uptime(&self) -> Result<(), CommandError> {
+        let stored = close_unjudged(&self.context).await;
+        stored.map_err(|error| CommandError::Unavailable(error.to_string()))
+    }
+
     /// The monitor or heartbeat of this id or name.
     #[must_use]
     pub fn watched(&self, reference: &str) -> Option<Watched> {

@@ -1,10 +1,13 @@
 //! Uptime on the whole engine: what incidents say, less what nobody observed.
 
+use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::status_page::PublicStatus;
 use vigilmon_common::uptime::{Span, Uptime, next_mark};
 
 use super::*;
+use crate::engine::testkit::every;
 use crate::engine::uptime::mark;
+use crate::store::DataDir;
 
 const STEP: Duration = secs(30);
 
@@ -204,4 +207,38 @@ async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
     assert!(!reader.join().unwrap());
     assert!(is_down());
     world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_restore_keeps_the_uptime_up_to_the_moment_of_the_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = DataDir::open(&folder.path().join("original")).unwrap();
+    let scene = Scene::start_on(&data).await;
+    let job = scene.create("job", every(86_400)).await;
+    scene.settle().await;
+    scene
+        .clock
+        .advance(next_mark(scene.now()).since(scene.now()));
+    let from = scene.now();
+    // At the only mark, the heartbeat has no ping yet and cannot be evaluated.
+    mark(&scene.engine.context).await.unwrap();
+    for signal in [Signal::Success, Signal::Fail, Signal::Success] {
+        scene.ping(job, signal).await;
+        scene.settle().await;
+        scene.clock.advance(secs(10));
+    }
+    let span = Span {
+        from,
+        to: scene.now(),
+    };
+    let figures = async |scene: &Scene| {
+        let job = scene.engine.watched("job").unwrap();
+        let uptime = scene.engine.uptime(&[job], span).await.unwrap()[0];
+        (uptime.observed, uptime.down)
+    };
+    assert_eq!(figures(&scene).await, (secs(30), secs(10)));
+    let scene = scene.restored(folder.path(), secs(600)).await;
+    mark(&scene.engine.context).await.unwrap();
+    assert_eq!(figures(&scene).await, (secs(30), secs(10)));
+    scene.stop().await;
 }

@@ -19,6 +19,7 @@
 //! a batch is atomic and takes away only what it puts elsewhere.
 
 mod events;
+mod export;
 mod key;
 mod marks;
 mod pings;
@@ -429,6 +430,10 @@ impl HistoryStore for DiskHistory {
             events::drop_before(tables, time)
         })
         .await
+    }
+
+    fn persistent(&self) -> Option<&DiskHistory> {
+        Some(self)
     }
 
     async fn size(&self) -> Result<u64, StoreError> {

@@ -9,6 +9,7 @@ mod fencing;
 mod folder;
 mod format;
 mod growth;
+mod long_term;
 mod parts;
 mod records;
 pub(crate) mod samples;

@@ -59,6 +59,7 @@ fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
     let opened = scene.wait_for("incident.opened", "site");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
+    let audit = scene.cli.rows(&["audit"]);
     let told = scene.cli.json(&["backup", file.to_str().unwrap()]);
     assert_eq!(told["bytes"], fs::metadata(&file).unwrap().len());
     let mode = fs::metadata(&file).unwrap().permissions().mode() & 0o777;
@@ -95,6 +96,7 @@ fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
     );
     assert_eq!(names(&cli.rows(&["route", "list"])), ["all"]);
     assert_eq!(cli.ok(&why), explanation);
+    assert!(!audit.is_empty() && cli.rows(&["audit"]).ends_with(&audit));
     let restored = cli.json(&["monitor", "show", "other"]);
     for field in ["description", "runbook_url"] {
         assert_eq!(restored[field], past["monitor"][field]);
