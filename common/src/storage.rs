@@ -13,6 +13,8 @@ use crate::time::Time;
 pub mod disk;
 pub mod lost_commits;
 pub mod outage;
+#[doc(hidden)]
+pub mod retention;
 
 /// What a leader has in memory, and can still use after its store has failed.
 #[derive(Clone, Debug, Default)]

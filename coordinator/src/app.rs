@@ -20,7 +20,7 @@ use crate::context;
 use crate::engine::Handle;
 use crate::http::Readiness;
 use crate::http::demo::Demo;
-use crate::options::Options;
+use crate::options::{Options, StorageOptions};
 use crate::web_sessions::{self, Permissions, WebSessions};
 
 mod alive;
@@ -76,11 +76,22 @@ impl Coordinator {
         local: Local,
         clock: SharedClock,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
+        Self::start_with(options, StorageOptions::default(), local, clock)
+    }
+
+    /// Like [`Self::start`], with additional storage settings.
+    #[doc(hidden)]
+    pub fn start_with(
+        options: Options,
+        storage: StorageOptions,
+        local: Local,
+        clock: SharedClock,
+    ) -> BoxFuture<'static, anyhow::Result<Self>> {
         // Boxed here, it is compiled here: rustc compiles an `async fn` anew in every crate that awaits it.
-        Box::pin(async {
+        Box::pin(async move {
             vigilmon_runtime::tls::install_provider();
             memory::limit_pages_per_thread();
-            let (process, listeners) = Process::open(options, local, clock).await?;
+            let (process, listeners) = Process::open(options, storage, local, clock).await?;
             let process = Arc::new(process);
             let run = match process.options.store.clone() {
                 None => {

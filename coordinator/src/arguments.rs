@@ -5,7 +5,7 @@ use clap::{Parser, Subcommand};
 
 use crate::copy::CopyArgs;
 use crate::init::InitArgs;
-use crate::options::DaemonFlags;
+use crate::options::{DaemonFlags, StorageFlags};
 use crate::restore::RestoreArgs;
 use crate::store::FORMAT;
 
@@ -36,6 +36,17 @@ pub struct Arguments {
     /// Check that the coordinator running with these settings is alive (exit code 0 if so, 1 if not)
     #[arg(long, conflicts_with = "check_config")]
     pub health: bool,
+}
+
+// The complete command line. A doc comment would replace the description of the command.
+#[doc(hidden)]
+#[derive(Debug, Parser)]
+#[command(name = "vigilmon-coordinator")]
+pub struct CommandLine {
+    #[command(flatten)]
+    pub(crate) arguments: Arguments,
+    #[command(flatten)]
+    pub(crate) storage: StorageFlags,
 }
 
 /// What is done instead of running.

@@ -15,15 +15,16 @@ use vigilmon_runtime::terminal::{complain, misused};
 use vigilmon_runtime::{environment, service, settings};
 
 use crate::app::{Coordinator, Local};
-use crate::arguments::{Arguments, Instead};
+use crate::arguments::{CommandLine, Instead};
 use crate::init::Init;
-use crate::options::{DaemonFlags, Options};
+use crate::options::{Options, StorageOptions};
 use crate::{copy, health, restore};
 
 /// The whole program, from its arguments to its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments: Arguments = environment::parse();
+    let command_line: CommandLine = environment::parse();
+    let CommandLine { arguments, storage } = &command_line;
     match &arguments.instead {
         Some(Instead::Init(args)) => {
             return match args.check() {
@@ -46,11 +47,8 @@ pub fn main() -> ExitCode {
         }
         None => {}
     }
-    let checked = match arguments.health {
-        true => arguments.daemon.check_running(),
-        false => arguments.daemon.check(),
-    };
-    let (options, logging) = match checked {
+    let checked = arguments.daemon.check_with(storage, arguments.health);
+    let (options, logging, storage) = match checked {
         Ok(checked) => checked,
         Err(problems) => return misused(&settings::complaint("vigilmon-coordinator", &problems)),
     };
@@ -65,7 +63,7 @@ pub fn main() -> ExitCode {
         ask(&options)
     } else {
         match telemetry::init(&logging.filter, logging.format) {
-            Ok(logs) => serve(&arguments.daemon, options, &logs),
+            Ok(logs) => serve(&command_line, options, storage, &logs),
             Err(error) => return misused(&format!("error: {error}\n")),
         }
     };
@@ -105,17 +103,23 @@ async fn ask(options: &Options) -> anyhow::Result<()> {
 }
 
 #[tokio::main]
-async fn serve(daemon: &DaemonFlags, options: Options, logs: &Logs) -> anyhow::Result<()> {
+async fn serve(
+    command_line: &CommandLine,
+    options: Options,
+    storage: StorageOptions,
+    logs: &Logs,
+) -> anyhow::Result<()> {
     let tasks = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&tasks);
     let mut hangups = Hangups::listen()?;
-    let app = Coordinator::start(options, Local::default(), SystemClock::shared()).await?;
+    let app =
+        Coordinator::start_with(options, storage, Local::default(), SystemClock::shared()).await?;
     service::ready();
     service::keep_alive(&tasks, app.liveness());
     loop {
         tokio::select! {
             () = app.wait(&stop) => break,
-            () = hangups.next() => reload(daemon, &app, logs),
+            () = hangups.next() => reload(command_line, &app, logs),
         }
     }
     service::stopping();
@@ -124,14 +128,16 @@ async fn serve(daemon: &DaemonFlags, options: Options, logs: &Logs) -> anyhow::R
 
 /// Reads everything again and takes what may change while it runs; if anything is wrong, all stays
 /// as it was.
-fn reload(daemon: &DaemonFlags, app: &Coordinator, logs: &Logs) {
+fn reload(CommandLine { arguments, storage }: &CommandLine, app: &Coordinator, logs: &Logs) {
     service::reloading();
-    let changed = daemon.check_running().map_err(anyhow::Error::from);
-    let changed = changed.and_then(|(options, logging)| {
-        logs.change(&logging.filter)?;
-        app.change(&options);
-        Ok(())
-    });
+    let changed = arguments.daemon.check_with(storage, true);
+    let changed = changed
+        .map_err(anyhow::Error::from)
+        .and_then(|(options, logging, _)| {
+            logs.change(&logging.filter)?;
+            app.change(&options);
+            Ok(())
+        });
     match changed {
         Ok(()) => tracing::info!("certificates and log filter reloaded"),
         Err(error) => tracing::error!(%error, "reload failed, keeping the current settings"),

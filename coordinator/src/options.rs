@@ -27,8 +27,11 @@ use crate::tls::Certificate;
 mod check;
 mod oidc;
 pub(crate) mod parse;
+mod storage;
 
 pub use oidc::OidcFlags;
+#[doc(hidden)]
+pub use storage::{StorageFlags, StorageOptions};
 
 /// Where the HTTP server listens by default.
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
@@ -370,8 +373,21 @@ impl DaemonFlags {
     /// # Errors
     /// Some settings are invalid. All of them are listed.
     pub fn check_running(&self) -> Result<(Options, Logging), Problems> {
-        let (checked, problems) = check::settings(self, self.config_file());
-        problems.or(checked)
+        let (options, logging, _) = self.check_with(&StorageFlags::default(), true)?;
+        Ok((options, logging))
+    }
+
+    /// [`Self::check`] or [`Self::check_running`], including the storage flags.
+    ///
+    /// # Errors
+    /// Some settings are invalid. All of them are listed.
+    #[doc(hidden)]
+    pub fn check_with(
+        &self,
+        storage: &StorageFlags,
+        is_running: bool,
+    ) -> Result<(Options, Logging, StorageOptions), Problems> {
+        check::check_with(self, storage, self.config_file(), is_running)
     }
 
     fn config_file(&self) -> Settings {

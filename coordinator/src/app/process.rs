@@ -27,7 +27,7 @@ use crate::http::{self, Hosts, HttpServer, Readiness};
 use crate::keys::Keys;
 use crate::listener::{ConnectionLimit, LimitedListener, Listener};
 use crate::metrics::HttpMetrics;
-use crate::options::Options;
+use crate::options::{Options, StorageOptions};
 use crate::smtp::Smtp;
 use crate::store::{self, DataDir};
 use crate::tls::{self, ServerTls};
@@ -38,6 +38,7 @@ const DEMO_PORT: u16 = 8442;
 
 pub(super) struct Process {
     pub(super) options: Options,
+    pub(super) storage: StorageOptions,
     pub(super) local: Local,
     pub(super) clock: SharedClock,
     pub(super) folder: DataDir,
@@ -63,6 +64,7 @@ impl Process {
     /// Takes the folder and the ports; nothing is served on them yet.
     pub(super) async fn open(
         options: Options,
+        storage: StorageOptions,
         local: Local,
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
@@ -96,6 +98,7 @@ impl Process {
             intake: IntakeStatus::closed(),
             leading: watch::Sender::new(None),
             options,
+            storage,
             local,
             clock,
             folder,

@@ -99,7 +99,8 @@ impl Term {
             flap_hold: options.flap_hold,
             ..Constants::default()
         };
-        let engine = engine::start_from(state, engine, constants, &self.core).await?;
+        let retention = self.process.storage.retention;
+        let engine = engine::start_from(state, engine, constants, retention, &self.core).await?;
         // Any project can take a free region ID, which must not prevent a start or a failover.
         let is_available = |region: &Region| {
             let is_foreign = engine.is_foreign_region(region);

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Incident;
+use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::RUNNING_MAX;
 use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
@@ -25,11 +26,15 @@ const EVERY: Duration = Duration::from_secs(60);
 /// Results are sorted at every such sweep. Each time makes a block for each monitor and agent: of one that
 /// checks every half minute it has ten results then, and costs a fraction of ten blocks.
 const SEAL_AT: u64 = 5;
+/// Sweeps between two runs of log retention, which takes one query per project and channel.
+const EXPIRE_AT: u64 = 60;
+/// Sweeps between two scans of all assignment spans.
+const SPANS_AT: u64 = 6 * 60;
 /// Pause between two steps of summarising; a step takes less.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long raw results are kept.
 pub(crate) const RAW_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-/// How long response time summaries and uptime marks are kept.
+/// How long response time summaries, uptime marks and assignment spans are kept.
 const FIGURES_KEPT: Duration = vigilmon_common::uptime::report::RETENTION;
 /// How long a closed incident stays in the state.
 const CLOSED_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -37,7 +42,11 @@ const CLOSED_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
 const UNTRUSTED_CLOSED_MAX: usize = 200;
 
 /// Runs until `stop`. A storage error ends the process.
-pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
+pub(crate) async fn run(
+    context: EngineContext,
+    periods: Retention,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut retention = retention_clock(&context).await?;
@@ -60,6 +69,8 @@ pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyh
                 }
                 was_held = is_held;
                 sweep(&context, sweeps.is_multiple_of(SEAL_AT), trusted).await?;
+                let expiry = expire(&context, periods, sweeps, trusted);
+                stop.run_until_cancelled(expiry).await.transpose()?;
                 sweeps += 1;
                 may_summarise = true;
             }
@@ -119,6 +130,24 @@ async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::R
             .get(incident.project())
             .incidents
             .remove(incident.id);
+    }
+    Ok(())
+}
+
+async fn expire(
+    context: &EngineContext,
+    periods: Retention,
+    sweeps: u64,
+    trusted: Time,
+) -> anyhow::Result<()> {
+    let Some(history) = context.stores.history.persistent() else {
+        return Ok(());
+    };
+    if sweeps.is_multiple_of(EXPIRE_AT) {
+        history.expire(periods, trusted).await?;
+    }
+    if (sweeps + 1).is_multiple_of(SPANS_AT) {
+        history.drop_spans_before(trusted - FIGURES_KEPT).await?;
     }
     Ok(())
 }

@@ -13,6 +13,7 @@ use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::fleet::system;
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::Monitor;
+use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
@@ -81,7 +82,7 @@ pub async fn start_with(
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
     let state = options.stores.state.load().await?;
-    start_from(state, options, constants, tasks).await
+    start_from(state, options, constants, Retention::default(), tasks).await
 }
 
 /// Like [`start_with`], for a caller that has already loaded the state.
@@ -89,6 +90,7 @@ pub(crate) async fn start_from(
     mut state: State,
     options: Options,
     constants: Constants,
+    retention: Retention,
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
     let now = options.clock.now();
@@ -148,7 +150,7 @@ pub(crate) async fn start_from(
     tasks.spawn(
         "janitor",
         Policy::Critical,
-        janitor::run(context.clone(), tasks.stop_token()),
+        janitor::run(context.clone(), retention, tasks.stop_token()),
     );
     tasks.spawn(
         "uptime marks",

@@ -16,7 +16,7 @@ use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy};
 
-use super::{Alive, Flags, Logging, Options};
+use super::{Alive, Flags, Logging, Options, StorageFlags, StorageOptions};
 use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
 use super::{oidc, parse};
 use crate::provision;
@@ -30,9 +30,25 @@ const OWNERS_MAX: usize = 64;
 const API_RATE_DEFAULT: &str = "60";
 const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Validates the settings and the token files that they refer to.
+type Checked = (Options, Logging, StorageOptions);
+
 pub(super) fn check(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Logging), Problems> {
-    let ((options, logging), mut problems) = settings(daemon, file);
+    let (options, logging, _) = check_with(daemon, &StorageFlags::default(), file, false)?;
+    Ok((options, logging))
+}
+
+/// Validates the settings and, before a start, the token files that they refer to.
+pub(super) fn check_with(
+    daemon: &DaemonFlags,
+    storage: &StorageFlags,
+    file: Settings,
+    is_running: bool,
+) -> Result<Checked, Problems> {
+    let (checked, mut problems) = settings(daemon, storage, file);
+    if is_running {
+        return problems.or(checked);
+    }
+    let options = &checked.0;
     for (flag, path) in [
         ("--data", Some(&options.data)),
         ("--keys", options.keys.as_ref()),
@@ -46,11 +62,15 @@ pub(super) fn check(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Lo
         let (_, invalid) = provision::read(directory, keys);
         problems.extend(invalid);
     }
-    problems.or((options, logging))
+    problems.or(checked)
 }
 
 /// Validates all settings. Problems with the file itself come last.
-pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, Logging), Problems) {
+fn settings(
+    daemon: &DaemonFlags,
+    storage: &StorageFlags,
+    mut file: Settings,
+) -> (Checked, Problems) {
     let flags = &daemon.flags;
     let mut problems = Problems::none();
     let data = file.path_under("--data", &flags.data, "data_dir");
@@ -101,6 +121,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
     let api_rate = api_rate(flags, &mut file, &mut problems);
     let min_free_space = min_free_space(flags, &mut file, &mut problems);
     let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
+    let storage = storage.check(&mut file, &mut problems);
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -135,7 +156,7 @@ pub(super) fn settings(daemon: &DaemonFlags, mut file: Settings) -> ((Options, L
         api_rate,
         owners,
     };
-    ((options, logging), problems)
+    ((options, logging, storage), problems)
 }
 
 fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> Option<Duration> {

@@ -54,6 +54,24 @@ fn storage_alert_settings_have_defaults_and_limits() {
     assert_eq!(fields(&values(invalid).unwrap_err()).len(), 2);
 }
 
+fn storage(text: &str) -> Result<StorageOptions, Problems> {
+    let (daemon, flags) = Default::default();
+    check::check_with(&daemon, &flags, file(text), false).map(|it| it.2)
+}
+
+#[test]
+fn logs_are_kept_forever_unless_a_period_of_at_least_a_day_is_set() {
+    let days = |text| {
+        let it = storage(text).unwrap().retention;
+        [it.audit, it.deliveries, it.incidents].map(|it| it.map(|it| it.as_secs() / 86_400))
+    };
+    assert_eq!(days(""), [None; 3]);
+    let set = "[store]\naudit_retention = '365d'\ndelivery_retention = '1d'\nincident_retention = 'forever'";
+    assert_eq!(days(set), [Some(365), Some(1), None]);
+    let invalid = "[store]\naudit_retention = '6m'\ndelivery_retention = '0'";
+    assert_eq!(fields(&storage(invalid).unwrap_err()).len(), 2);
+}
+
 #[test]
 fn the_api_rate_has_a_default_and_zero_disables_it() {
     let rate = |flag: Option<&str>, text| {

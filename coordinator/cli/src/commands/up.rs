@@ -23,7 +23,7 @@ use vigilmon_coordinator::app::{App, Coordinator, Local};
 use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
 use vigilmon_coordinator::engine::{Actor, Handle};
 use vigilmon_coordinator::health;
-use vigilmon_coordinator::options::{DaemonFlags, Flags, Options};
+use vigilmon_coordinator::options::{DaemonFlags, Flags, Options, StorageFlags, StorageOptions};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::settings::all_over;
 use vigilmon_runtime::signals::Signals;
@@ -87,6 +87,8 @@ pub(crate) struct UpArgs {
     /// Check that the server running with these settings is alive (exit code 0 if so, 1 if not)
     #[arg(long)]
     health: bool,
+    #[command(flatten)]
+    storage: StorageFlags,
 }
 
 /// Runs until a signal; the exit code.
@@ -98,14 +100,11 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         metrics: args.metrics.clone(),
         ..DaemonFlags::default()
     };
-    let checked = match args.health {
-        true => flags.check_running(),
-        false => flags.check(),
-    };
+    let checked = flags.check_with(&args.storage, args.health);
     let checked = checked.map_err(|found| problems.extend(found));
     let given = all_over("--references", &args.references, Vec::new());
     let references = references::read(&given, &mut problems);
-    let (options, logging) = match checked {
+    let (options, logging, storage) = match checked {
         Ok(checked) if problems.is_empty() => checked,
         _ => {
             output::problems(&problems);
@@ -136,7 +135,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    match runtime.block_on(serve(options, &references, args.demo, wanted))? {
+    match runtime.block_on(serve(options, storage, &references, args.demo, wanted))? {
         None => Ok(exit::DONE),
         Some(failure) => {
             output::failure(&failure);
@@ -175,6 +174,7 @@ async fn apply(wanted: Read, context: &Path) -> Result<(), Failure> {
 /// Runs until a signal, or says why the configuration could not be applied.
 async fn serve(
     options: Options,
+    storage: StorageOptions,
     references: &[HostPort],
     demo: bool,
     mut wanted: Option<Read>,
@@ -190,7 +190,8 @@ async fn serve(
         demo,
     };
     let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
-    let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
+    let coordinator =
+        Coordinator::start_with(options, storage, local, SharedClock::clone(&clock)).await?;
     if let Some(context) = coordinator.standing_by(&stop).await {
         // Now: at a take-over it would undo what was edited meanwhile.
         if let Some(wanted) = wanted.take()

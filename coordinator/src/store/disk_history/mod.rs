@@ -24,6 +24,7 @@ mod key;
 mod marks;
 mod pings;
 mod read;
+mod retention;
 mod seal;
 mod summaries;
 

@@ -212,8 +212,10 @@ pub(super) fn incidents(
             .get(17..)
             .ok_or_else(|| Cause::new("an incident has no key"))?;
         let value = tables.get(Table::Incidents, &[prefix, of].concat())?;
-        let value = value.ok_or_else(|| Cause::new("a monitor refers to a missing incident"))?;
-        found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);
+        // Retention can delete it during this scan, and a recovered copy can lack it.
+        if let Some(value) = value {
+            found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);
+        }
         Ok(Continue(()))
     })?;
     Ok(found)

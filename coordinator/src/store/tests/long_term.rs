@@ -3,6 +3,7 @@
 use futures_util::TryStreamExt;
 use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::response_times::HOUR;
+use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
@@ -89,6 +90,45 @@ async fn back_up_and_restore(bed: Bed) {
     assert!(marks.contains(&running));
 }
 
+async fn expire(bed: Bed) {
+    let history = &bed.stores.history;
+    let mut all: Vec<_> = [1, 2000, 2001].into_iter().flat_map(records).collect();
+    // More than one batch.
+    all.extend((2..1102).map(|n| HistoryRecord::Audit(samples::audit(n))));
+    all.push(HistoryRecord::Span(samples::span(5, 0, None)));
+    history.record(all).await.unwrap();
+    let (history, cutoff) = (history.persistent().unwrap(), samples::audit(2000).at);
+    let tables = [
+        Table::Audit,
+        Table::Deliveries,
+        Table::Incidents,
+        Table::IncidentsOf,
+    ];
+    for ([audit, deliveries, incidents], counts) in [
+        ([None; 3], [1106, 6, 3, 3]),
+        ([Some(HOUR), None, None], [4, 6, 3, 3]),
+        ([None, Some(HOUR), None], [4, 4, 3, 3]),
+        ([Some(HOUR); 3], [4, 4, 2, 2]),
+    ] {
+        let retention = Retention {
+            audit,
+            deliveries,
+            incidents,
+        };
+        history.expire(retention, cutoff + HOUR).await.unwrap();
+        for (table, count) in tables.into_iter().zip(counts) {
+            assert_eq!(entries(&bed.stores, table).await.len(), count, "{table:?}");
+        }
+    }
+    history.drop_spans_before(cutoff).await.unwrap();
+    assert_eq!(entries(&bed.stores, Table::Spans).await.len(), 3);
+}
+
+#[tokio::test]
+async fn retention_deletes_only_expired_records() {
+    expire(Bed::disk().await).await;
+}
+
 #[tokio::test]
 async fn a_backup_restores_the_long_term_history() {
     back_up_and_restore(Bed::disk().await).await;
@@ -96,6 +136,11 @@ async fn a_backup_restores_the_long_term_history() {
 
 mod with_postgres {
     use super::*;
+
+    #[tokio::test]
+    async fn retention_deletes_only_expired_records() {
+        expire(Bed::postgres().await).await;
+    }
 
     #[tokio::test]
     async fn a_backup_restores_the_long_term_history() {

@@ -1,0 +1,50 @@
+//! Storage settings in addition to those in `Flags` and `Options`. These are exhaustive public
+//! structs, so a new field would break the code that constructs them.
+
+use clap::Args;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::storage::retention::{self, Retention};
+use vigilmon_runtime::settings::{Given, Settings};
+
+// A doc comment would replace the description of the command.
+#[derive(Args, Clone, Debug, Default)]
+pub struct StorageFlags {
+    /// How long to keep audit log entries, such as 365d [default: forever]
+    #[arg(long, value_name = "DURATION", env = "VIGILMON_AUDIT_RETENTION")]
+    audit_retention: Option<String>,
+    /// How long to keep delivery log entries, such as 365d [default: forever]
+    #[arg(long, value_name = "DURATION", env = "VIGILMON_DELIVERY_RETENTION")]
+    delivery_retention: Option<String>,
+    /// How long to keep resolved incidents, such as 365d [default: forever]
+    #[arg(long, value_name = "DURATION", env = "VIGILMON_INCIDENT_RETENTION")]
+    incident_retention: Option<String>,
+}
+
+/// The validated [`StorageFlags`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StorageOptions {
+    pub(crate) retention: Retention,
+}
+
+impl StorageFlags {
+    pub(super) fn check(&self, file: &mut Settings, problems: &mut Problems) -> StorageOptions {
+        let mut period = |name: &str, given| {
+            let (flag, key) = (
+                format!("--{name}-retention"),
+                format!("store.{name}_retention"),
+            );
+            let Given { value, place } = file.text_under(&flag, given, &key)?;
+            retention::parse(&value).unwrap_or_else(|error| {
+                let message = format!("`{value}` is not a valid retention period");
+                problems.add(place, message, error.to_string());
+                None
+            })
+        };
+        let retention = Retention {
+            audit: period("audit", &self.audit_retention),
+            deliveries: period("delivery", &self.delivery_retention),
+            incidents: period("incident", &self.incident_retention),
+        };
+        StorageOptions { retention }
+    }
+}
