@@ -73,6 +73,9 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
 
 async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Opened, OpenError> {
     let (data, seal) = (&process.folder, Arc::new(keys.secret.clone()));
+    if process.storage.recover {
+        store::recover(data, epoch, seal.clone()).await?;
+    }
     if process.options.allow_missing_history {
         store::open_allowing_missing_history(data, epoch, seal).await
     } else {

@@ -9,6 +9,10 @@ use vigilmon_runtime::settings::{Given, Settings};
 // A doc comment would replace the description of the command.
 #[derive(Args, Clone, Debug, Default)]
 pub struct StorageFlags {
+    /// If the data directory is incomplete, such as a copy made while it was in use, start with
+    /// what it contains instead of failing
+    #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_RECOVER")]
+    recover: bool,
     /// How long to keep audit log entries, such as 365d [default: forever]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_AUDIT_RETENTION")]
     audit_retention: Option<String>,
@@ -23,6 +27,7 @@ pub struct StorageFlags {
 /// The validated [`StorageFlags`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StorageOptions {
+    pub(crate) recover: bool,
     pub(crate) retention: Retention,
 }
 
@@ -45,6 +50,9 @@ impl StorageFlags {
             deliveries: period("delivery", &self.delivery_retention),
             incidents: period("incident", &self.incident_retention),
         };
-        StorageOptions { retention }
+        StorageOptions {
+            recover: self.recover,
+            retention,
+        }
     }
 }

@@ -96,6 +96,22 @@ impl FjallTables {
         Ok(tables)
     }
 
+    /// The name of the table that is stored in a directory.
+    pub(super) fn name_at(&self, directory: &Path) -> Option<String> {
+        let tables = self.handles();
+        let found = tables.iter().find(|(_, it)| it.path() == directory);
+        found.map(|(table, _)| table.name())
+    }
+
+    /// Flushes and compacts a table, as the background workers eventually do.
+    #[cfg(test)]
+    pub(super) fn compact(&self, table: Table) -> std::path::PathBuf {
+        let keyspace = self.table(table).unwrap();
+        keyspace.rotate_memtable_and_wait().unwrap();
+        keyspace.major_compact().unwrap();
+        keyspace.path().to_owned()
+    }
+
     fn handles(&self) -> MutexGuard<'_, BTreeMap<Table, Keyspace>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -43,6 +43,7 @@ mod disk_state;
 mod error;
 mod fjall_tables;
 mod history;
+mod keyspace_repair;
 pub mod memory;
 mod open;
 mod owner;
@@ -64,6 +65,7 @@ pub use history::{
     HistoryNo, HistoryRecord, KeptMessage, PendingId, PendingRecord, RefusalRecord, RegionResult,
     ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
+pub(crate) use open::recover;
 pub use open::{OpenError, Opened, open, open_allowing_missing_history};
 pub use record::{Plain, Seal, SealError};
 

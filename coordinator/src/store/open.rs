@@ -2,7 +2,8 @@
 //!
 //! Engines may lose the end of a damaged file without a word. So each store knows how far the
 //! other was: a state that is behind what the history witnessed, or a history behind what the
-//! state has applied, has lost what was acknowledged, and that stops the start.
+//! state has applied, has lost what was acknowledged, and that stops the start. The same happens
+//! to a directory that was copied while in use. `recover` accepts the loss.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -10,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use vigilmon_common::id::Epoch;
+use vigilmon_common::plural::counted;
 
 use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
@@ -17,9 +19,15 @@ use super::error::Cause;
 use super::fjall_tables::FjallTables;
 use super::owner::{Failure, caught};
 use super::record::Seal;
-use super::record::state::restored;
-use super::sled_state;
-use super::{DiskState, Entry, State, StateStore, StoreError, Stores};
+use super::record::state::{rejoined, restored};
+use super::{DiskState, Entry, HistoryStore, State, StateStore, StoreError, Stores};
+use super::{keyspace_repair, sled_state};
+
+/// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix. A separate variant would
+/// break exhaustive matches.
+const INCOMPLETE: &str = "incomplete: ";
+/// The directory in which [`recover`] keeps the original files of what it changes.
+const ORIGINALS: &str = "before-recovery";
 
 /// Why the stores of a folder cannot be opened. The message names the folder and the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +47,7 @@ pub enum OpenError {
         cause: String,
     },
     /// A store is damaged.
-    #[error("the {store} store in {} is corrupt: {cause}; {}", .folder.display(), remedy(.store, .data, .backup.as_deref()))]
+    #[error("the {store} store in {} is {}", .folder.display(), explain(.store, .cause, .data, .backup.as_deref()))]
     Damaged {
         /// `state` or `history`.
         store: &'static str,
@@ -68,23 +76,31 @@ pub enum OpenError {
     Unreadable(StoreError),
 }
 
-fn remedy(store: &str, data: &Path, backup: Option<&Path>) -> String {
+fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> String {
     let data = data.display();
     let newest = match backup {
         Some(backup) => format!("the newest backup is {}", backup.display()),
         None => "no backup was found".to_owned(),
     };
+    if cause.starts_with(INCOMPLETE) {
+        return format!(
+            "{cause}. This happens if the directory is copied while the coordinator runs. Start \
+             the coordinator once with --recover to continue with what both stores contain, \
+             including the history. Alternatively, restore a backup ({newest})"
+        );
+    }
     let keep_state = match store {
         "history" => {
-            ". To keep the current state and discard only the history, move the history \
-             directory elsewhere and start the coordinator once with --allow-missing-history"
+            ". The state store is readable. To keep it and discard only the history, move the \
+             history directory elsewhere and start the coordinator once with --allow-missing-history"
         }
         _ => "",
     };
     format!(
-        "{newest}. To recover, rename {data} and run `vigilmon-coordinator restore FILE --data \
-         {data} --keys DIR`, where DIR is the renamed directory. Alternatively, replace it with \
-         a copy made while the coordinator was stopped, or start with an empty directory{keep_state}"
+        "corrupt: {cause}; {newest}. To recover, rename {data} and run `vigilmon-coordinator \
+         restore FILE --data {data} --keys DIR`, where DIR is the renamed directory. \
+         Alternatively, move the {store} directory elsewhere, replace it with an earlier copy, and \
+         start the coordinator once with --recover{keep_state}"
     )
 }
 
@@ -118,7 +134,9 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
         make(&at, create).map_err(of_state)?;
     }
     // Opening mends what looks torn, which must not happen to what turns out to be damaged.
-    copy_files(&at, &copy).map_err(of_state)?;
+    copy_files(&at, &copy)
+        .inspect_err(|_| drop(fs::remove_dir_all(&copy)))
+        .map_err(of_state)?;
     // Replaying the history's journal takes as long as reading a large state.
     let history = data.history();
     let tables = tokio::task::spawn_blocking(move || open_existing_tables(&history));
@@ -168,6 +186,58 @@ pub async fn open_allowing_missing_history(
     open(data, fresh, seal).await
 }
 
+/// Makes incomplete stores consistent with each other, keeping what each contains, and gives the
+/// state the epoch `fresh`. Stores that are intact or have another fault are left for [`open`].
+pub(crate) async fn recover(
+    data: &DataDir,
+    fresh: Epoch,
+    seal: Arc<dyn Seal>,
+) -> Result<(), OpenError> {
+    let of_state = |cause: Cause| refused(data, "state", &data.state(), &cause);
+    let of_history = |cause: Cause| refused(data, "history", &data.history(), &cause);
+    let state_failed = |error: StoreError| of_state(Cause::new(error));
+    let history_failed = |error: StoreError| of_history(Cause::new(error));
+    match open(data, fresh, Arc::clone(&seal)).await {
+        Ok(opened) => return opened.stores.close().await.map_err(state_failed),
+        Err(OpenError::Damaged { store, cause, .. }) if cause.starts_with(INCOMPLETE) => {
+            tracing::warn!(store, reason = cause, "recovering the data directory");
+        }
+        Err(_) => return Ok(()),
+    }
+    let originals = data.path().join(ORIGINALS).join(fresh.to_string());
+    copy_files(&data.state(), &originals.join("state")).map_err(of_state)?;
+    let history = caught(|| repair_history(&data.history(), &originals)).map_err(of_history)?;
+    let (store, state, _) = open_state(data, seal).await?;
+    let mut records = store.records().await.map_err(state_failed)?;
+    store.close().await.map_err(state_failed)?;
+    drop(store);
+    let witnessed = history.witnessed(state.epoch).map_err(of_history)?;
+    records.extend(rejoined(&state, fresh, witnessed, history.last()));
+    replace(&data.state(), records).map_err(of_state)?;
+    let skipped = history.skip_pings(last_applied_ping(&state)).await;
+    history.close().await.and(skipped).map_err(history_failed)
+}
+
+fn repair_history(at: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
+    let mut repaired = Vec::new();
+    for broken in keyspace_repair::find(at)? {
+        let name = broken.directory.file_name().unwrap_or_default();
+        copy_files(&broken.directory, &originals.join("keyspaces").join(name))?;
+        sync_files(originals)?;
+        repaired.push((broken.repair()?, broken.directory));
+    }
+    let tables = FjallTables::open(at)?;
+    for (emptied, directory) in repaired {
+        let table = tables.name_at(&directory);
+        tracing::warn!(
+            table,
+            emptied,
+            "history table repaired; it may lack entries"
+        );
+    }
+    DiskHistory::on(Arc::new(tables), None, Failure::of("history", at))
+}
+
 /// Opens the state; one with values that are larger than they may be now is written anew first. All
 /// of it is in memory at a start, and is small.
 async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, State), OpenError> {
@@ -210,7 +280,24 @@ async fn open_state(
 
 fn open_existing_tables(folder: &Path) -> Result<Option<FjallTables>, Cause> {
     let open = || caught(|| FjallTables::open(folder));
-    folder.try_exists()?.then(open).transpose()
+    folder
+        .try_exists()?
+        .then(open)
+        .transpose()
+        .map_err(|cause| {
+            let broken = keyspace_repair::find(folder).unwrap_or_default();
+            let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
+            match cause.is_of_disk || problems.is_empty() {
+                true => cause,
+                false => Cause::new(format!("{INCOMPLETE}{}", problems.join(", "))),
+            }
+        })
+}
+
+/// The number of the last ping that the state reflects.
+fn last_applied_ping(state: &State) -> u64 {
+    let durables = state.heartbeat_durables.values();
+    durables.map(|it| it.seq).fold(state.pinged, u64::max)
 }
 
 async fn open_history(
@@ -221,8 +308,7 @@ async fn open_history(
 ) -> Result<Opened, OpenError> {
     let at = data.history();
     let of_history = |cause: Cause| refused(data, "history", &at, &cause);
-    let durables = state.heartbeat_durables.values();
-    let pinged = durables.map(|d| d.seq).fold(state.pinged, u64::max);
+    let pinged = last_applied_ping(&state);
     let tables = match existing.map_err(of_history)? {
         Some(tables) => tables,
         // A new or restored state refers to no history yet.
@@ -246,21 +332,22 @@ async fn open_history(
     let history = history.map_err(of_history)?;
     let witnessed = history.witnessed(state.epoch).map_err(of_history)?;
     let stores = Stores::new(Arc::new(state_store), Arc::new(history));
-    let (last, applied) = (stores.history.last(), state.applied);
-    let last_ping = stores.history.last_ping();
-    let lost = if witnessed > state.commit {
-        let (last, had) = (state.commit.0, witnessed.0);
-        let cause = Cause::new(format!("it ends at commit {last}, expected {had}"));
-        Some(refused(data, "state", &data.state(), &cause))
-    } else if applied > last {
-        let cause = format!("it ends at result group {}, expected {}", last.0, applied.0);
-        Some(of_history(Cause::new(cause)))
-    } else if pinged > last_ping {
-        let cause = format!("it ends at ping {last_ping}, expected {pinged}");
-        Some(of_history(Cause::new(cause)))
-    } else {
-        None
-    };
+    let history = &stores.history;
+    let positions = [
+        ("state", "commit", state.commit.0, witnessed.0),
+        ("history", "result group", history.last().0, state.applied.0),
+        ("history", "ping", history.last_ping(), pinged),
+    ];
+    let behind = positions
+        .into_iter()
+        .find(|(.., last, expected)| last < expected);
+    let lost = behind.map(|(store, unit, last, expected)| {
+        let missing = counted(expected - last, unit);
+        let cause = format!(
+            "{INCOMPLETE}it ends at {unit} {last}, expected {expected} ({missing} missing)"
+        );
+        refused(data, store, &data.path().join(store), &Cause::new(cause))
+    });
     match lost {
         None => Ok(Opened { stores, state }),
         Some(lost) => {
@@ -365,7 +452,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), Cause> {
     }
     let mut folders = vec![(from.to_owned(), to.to_owned())];
     while let Some((from, to)) = folders.pop() {
-        fs::create_dir(&to)?;
+        fs::create_dir_all(&to)?;
         for entry in fs::read_dir(from)? {
             let entry = entry?;
             let target = to.join(entry.file_name());

@@ -77,6 +77,13 @@ pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, boo
     if !folder.join(LOG).exists() {
         return Err(Cause::new(format!("its `{LOG}` file is missing")));
     }
+    // An interrupted start leaves an unfinished snapshot, which sled would read as the newest one.
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|it| it == "generating") {
+            fs::remove_file(path)?;
+        }
+    }
     let sled = caught(|| Sled::open(folder))?;
     let (epoch_key, _) = first_write(Epoch::from_bytes([0; 16]));
     if sled.get(&epoch_key)?.is_none() {

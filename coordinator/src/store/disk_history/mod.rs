@@ -172,6 +172,18 @@ impl DiskHistory {
         self.last.fetch_max(applied.0, Ordering::AcqRel);
     }
 
+    /// Continues the ping log after `seq`, if it has lost the pings up to that number.
+    pub(super) async fn skip_pings(&self, seq: u64) -> Result<(), StoreError> {
+        if seq <= self.last_ping() {
+            return Ok(());
+        }
+        let (numbers, empty) = ((seq, seq), record::pings::Group::with_capacity(0).done());
+        let puts = vec![(Table::PingLog, key::ping_group(numbers), Some(empty))];
+        self.owner
+            .ask(|reply| Request::Pings(puts, Some(numbers), reply))
+            .await
+    }
+
     /// How often something was made last.
     #[must_use]
     pub fn syncs(&self) -> u64 {

@@ -420,6 +420,29 @@ pub(in crate::store) fn restored(
     writes
 }
 
+/// The entries that join a state to a history from another moment, given the last commit and the
+/// last group of results that the history has seen.
+pub(in crate::store) fn rejoined(
+    state: &State,
+    epoch: Epoch,
+    witnessed: CommitNo,
+    last: HistoryNo,
+) -> Vec<Entry> {
+    let mut entries = vec![
+        // Lost commits may have used idempotency keys and assignment revisions.
+        (fleet(Table::Mark, EPOCH), epoch_value(epoch)),
+        // Events are stored under their commit number, so no number may be used twice.
+        (commit_key(), number(state.commit.max(witnessed).0)),
+        (applied_key(), number(state.applied.min(last).0)),
+    ];
+    // Pings after the last checkpoint may be lost, which must not count as a missed deadline.
+    entries.extend(state.alive.map(|alive| {
+        let millis = (alive - HEARTBEATS_BEHIND_MAX).as_millis();
+        (fleet(Table::Mark, ALIVE), number(millis.cast_unsigned()))
+    }));
+    entries
+}
+
 /// By heartbeat ID, when the last `own_downtime` incident of the heartbeat's project recovered.
 fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
     let code = ReasonCode::OwnDowntime;

@@ -253,7 +253,10 @@ async fn an_existing_history_is_never_discarded() {
         text.contains("it ends at result group 0, expected 20"),
         "{text}"
     );
-    assert!(text.contains("discard only the history"), "{text}");
+    assert!(
+        text.contains("--recover") && !text.contains("discard"),
+        "{text}"
+    );
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 mod backup;
 mod bed;
 mod conformance;
+mod copies;
 mod crash;
 mod damage;
 mod fencing;

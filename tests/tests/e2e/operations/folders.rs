@@ -220,6 +220,43 @@ fn monitoring_continues_after_the_history_is_lost() {
 }
 
 #[test]
+fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history() {
+    let mut up = Up::start(&Options::new());
+    let (cli, target) = (up.cli(), Target::start());
+    cli.ok(&[
+        "monitor",
+        "add",
+        "site",
+        "--http",
+        &target.url(),
+        "--every",
+        "1s",
+    ]);
+    let database = up.data().join("state/db");
+    let older = fs::read(&database).unwrap();
+    let audit = cli.rows(&["audit"]);
+    cli.ok(&["monitor", "add", "later", "--http", &target.url()]);
+    wait::until_a_command_says("the history has a later result", SOON, || {
+        !cli.rows(&["monitor", "results", "later"]).is_empty()
+    });
+    up.stop();
+    fs::write(&database, older).unwrap();
+    fails(
+        launch_in(up.folder(), &Options::new()),
+        &["is incomplete", "--recover"],
+    );
+
+    target.behave(Behaviour::status(503));
+    up.start_again(&Options::new().args(&["--recover"]));
+    wait::until_a_command_says("the monitor is down", SOON, || {
+        cli.json(&["monitor", "show", "site"])["status"] == "down"
+    });
+    assert!(cli.rows(&["audit"]).contains(&audit[0]));
+    up.stop();
+    up.start_again(&Options::new());
+}
+
+#[test]
 fn a_lost_context_file_gets_a_token_with_a_distinct_label() {
     let mut up = Up::start(&Options::new());
     for _ in 0..2 {

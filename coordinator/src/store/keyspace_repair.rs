@@ -1,0 +1,93 @@
+//! Finds and repairs the history tables that prevent fjall from opening.
+//!
+//! Each table is a keyspace with its own directory. The file `current` selects a manifest `vN`,
+//! which lists files in `tables`. A flush or compaction replaces some of them, so a copy made at
+//! that time can be inconsistent. fjall then rejects the whole database without naming a file.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::error::Cause;
+use super::owner::caught;
+
+/// Starts with the number of the manifest, as a little-endian `u64`.
+const CURRENT: &str = "current";
+/// The keyspace with the names of the others. fjall deletes any keyspace that it does not list.
+const CATALOG: &str = "0";
+
+/// A keyspace that cannot be opened.
+pub(super) struct Broken {
+    pub(super) directory: PathBuf,
+    /// Which files are missing or invalid.
+    pub(super) problem: String,
+}
+
+/// Tests each keyspace of a closed history store.
+pub(super) fn find(history: &Path) -> Result<Vec<Broken>, Cause> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(history.join("keyspaces"))? {
+        let directory = entry?.path();
+        // fjall removes an unfinished keyspace itself.
+        if !directory.join(CURRENT).exists() || opens(&directory)? {
+            continue;
+        }
+        let current = fs::read(directory.join(CURRENT))?;
+        let manifest = current
+            .first_chunk()
+            .map(|it| format!("v{}", u64::from_le_bytes(*it)));
+        let at = directory
+            .strip_prefix(history)
+            .unwrap_or(&directory)
+            .display();
+        let problem = match manifest {
+            None => format!("{at}/{CURRENT} is truncated"),
+            Some(name) if !directory.join(&name).exists() => format!("{at}/{name} is missing"),
+            Some(name) => format!("files that {at}/{name} lists are missing or unreadable"),
+        };
+        found.push(Broken { directory, problem });
+    }
+    Ok(found)
+}
+
+impl Broken {
+    /// Selects the newest manifest whose files are complete, or else empties the keyspace. fjall
+    /// then adds the entries that are still in its journal. Returns whether it was emptied.
+    pub(super) fn repair(&self) -> Result<bool, Cause> {
+        let directory = &self.directory;
+        let number = |it: fs::DirEntry| it.file_name().to_str()?.strip_prefix('v')?.parse().ok();
+        let mut manifests: Vec<u64> = fs::read_dir(directory)?
+            .flatten()
+            .filter_map(number)
+            .collect();
+        manifests.sort_unstable();
+        for manifest in manifests.into_iter().rev() {
+            fs::write(directory.join(CURRENT), manifest.to_le_bytes())?;
+            if opens(directory)? {
+                return Ok(false);
+            }
+        }
+        if directory.ends_with(CATALOG) {
+            return Err(Cause::new(format!(
+                "its list of tables is lost: {}",
+                self.problem
+            )));
+        }
+        fs::remove_dir_all(directory)?;
+        opens(directory)
+    }
+}
+
+/// Opens the keyspace, or creates it. Only faults of the disk are errors.
+fn opens(directory: &Path) -> Result<bool, Cause> {
+    let config = lsm_tree::Config::new(directory, Default::default(), Default::default());
+    let opened = caught(|| {
+        config.open().map_err(|error| match error {
+            lsm_tree::Error::Io(error) => error.into(),
+            other => Cause::new(other),
+        })
+    });
+    match opened {
+        Err(cause) if cause.is_of_disk => Err(cause),
+        other => Ok(other.is_ok()),
+    }
+}
