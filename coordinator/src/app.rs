@@ -24,6 +24,7 @@ use crate::options::{Options, StorageOptions};
 use crate::web_sessions::{self, Permissions, WebSessions};
 
 mod alive;
+mod certificates;
 mod database_outage;
 mod disk;
 mod election;

@@ -80,7 +80,7 @@ pub struct Flags {
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_ALLOW_MISSING_HISTORY")]
     pub allow_missing_history: bool,
     /// Open a system incident when the embedded store's disk has less free space than this, such
-    /// as 10% or 20GB; 0 disables the check [default: 10%]
+    /// as 10% or 20GB; 0 disables the check [default: 10%, at most 5GB]
     #[arg(long, value_name = "AMOUNT", env = "VIGILMON_MIN_FREE_SPACE")]
     pub min_free_space: Option<String>,
     /// How long PostgreSQL must be unavailable before channels are notified [default: 1m]

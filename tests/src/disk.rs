@@ -76,7 +76,11 @@ impl SmallDisk {
 
     /// Occupies this many bytes.
     pub fn occupy(&self, bytes: u64) {
-        let mut filler = File::create(self.outside(FILLER)).expect("the filler can be created");
+        let filler = File::options()
+            .create(true)
+            .append(true)
+            .open(self.outside(FILLER));
+        let mut filler = filler.expect("the filler can be created");
         io::copy(&mut io::repeat(0).take(bytes), &mut filler).expect("the disk has room");
     }
 

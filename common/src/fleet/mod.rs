@@ -12,5 +12,7 @@ pub mod pool;
 pub mod presence;
 pub mod quarantine;
 pub mod skew;
+#[doc(hidden)]
+pub mod stages;
 pub mod system;
 pub mod unjudged;

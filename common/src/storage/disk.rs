@@ -7,6 +7,11 @@ pub const ABOUT: &str = "disk";
 
 const MEGABYTE: u64 = 1_000_000;
 const DEFAULT_PERCENT: u8 = 10;
+/// Limits the default threshold, because 10% of a large disk lasts for years.
+const DEFAULT_BYTES_MAX: u64 = 5000 * MEGABYTE;
+/// The urgent threshold is this fraction of the configured one, up to [`URGENT_BYTES_MAX`].
+const URGENT_DIVISOR: u128 = 5;
+const URGENT_BYTES_MAX: u64 = 500 * MEGABYTE;
 const MAX_PERCENT: u8 = 50;
 /// The incident is resolved at this percentage of the threshold, so that it does not flap.
 const RECOVERY_PERCENT: u128 = 120;
@@ -73,32 +78,60 @@ pub enum Level {
 }
 
 impl MinFree {
+    /// The default threshold for a file system of `total` bytes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn default_for(total: u64) -> Self {
+        match total / 100 * u64::from(DEFAULT_PERCENT) > DEFAULT_BYTES_MAX {
+            true => Self::Bytes(DEFAULT_BYTES_MAX),
+            false => Self::default(),
+        }
+    }
+
     /// Evaluates a measurement. With a fixed size, inodes use the default percentage.
     #[must_use]
     pub fn evaluate(self, bytes: Capacity, inodes: Capacity) -> Level {
-        let share = |of: Capacity, percent: u8| u128::from(of.total) * u128::from(percent) / 100;
-        let (min_bytes, min_inodes) = match self {
-            Self::Percent(percent) => (share(bytes, percent), share(inodes, percent)),
-            Self::Bytes(0) => (0, 0),
-            Self::Bytes(min) => (min.into(), share(inodes, DEFAULT_PERCENT)),
-        };
-        let is_below = |it: Capacity, min: u128| it.total > 0 && u128::from(it.free) < min;
-        let is_near = |it, min: u128| is_below(it, min * RECOVERY_PERCENT / 100);
-        let (low, amount) = if is_below(bytes, min_bytes) {
-            (bytes, format!("{} MB", bytes.free / MEGABYTE))
-        } else if is_below(inodes, min_inodes) {
-            (inodes, crate::plural::counted(inodes.free, "inode"))
-        } else if is_near(bytes, min_bytes) || is_near(inodes, min_inodes) {
-            return Level::Marginal;
-        } else {
-            return Level::Sufficient;
-        };
-        let percent = u128::from(low.free) * 100 / u128::from(low.total);
-        Level::Low(format!(
-            "the coordinator's disk is almost full, with {amount} ({percent}%) free; monitoring \
-             stops when it is full"
-        ))
+        compare(bytes, inodes, self.thresholds(bytes, inodes), "almost full")
     }
+
+    pub(crate) fn evaluate_urgent(self, bytes: Capacity, inodes: Capacity) -> Level {
+        let [min_bytes, min_inodes] = self.thresholds(bytes, inodes).map(|it| it / URGENT_DIVISOR);
+        let thresholds = [min_bytes.min(URGENT_BYTES_MAX.into()), min_inodes];
+        compare(bytes, inodes, thresholds, "about to fill up")
+    }
+
+    fn thresholds(self, bytes: Capacity, inodes: Capacity) -> [u128; 2] {
+        let share = |of: Capacity, percent: u8| u128::from(of.total) * u128::from(percent) / 100;
+        match self {
+            Self::Percent(percent) => [share(bytes, percent), share(inodes, percent)],
+            Self::Bytes(0) => [0, 0],
+            Self::Bytes(min) => [min.into(), share(inodes, DEFAULT_PERCENT)],
+        }
+    }
+}
+
+fn compare(
+    bytes: Capacity,
+    inodes: Capacity,
+    [min_bytes, min_inodes]: [u128; 2],
+    state: &str,
+) -> Level {
+    let is_below = |it: Capacity, min: u128| it.total > 0 && u128::from(it.free) < min;
+    let is_near = |it, min: u128| is_below(it, min * RECOVERY_PERCENT / 100);
+    let (low, amount) = if is_below(bytes, min_bytes) {
+        (bytes, format!("{} MB", bytes.free / MEGABYTE))
+    } else if is_below(inodes, min_inodes) {
+        (inodes, crate::plural::counted(inodes.free, "inode"))
+    } else if is_near(bytes, min_bytes) || is_near(inodes, min_inodes) {
+        return Level::Marginal;
+    } else {
+        return Level::Sufficient;
+    };
+    let percent = u128::from(low.free) * 100 / u128::from(low.total);
+    Level::Low(format!(
+        "the coordinator's disk is {state}, with {amount} ({percent}%) free; monitoring stops \
+         when it is full"
+    ))
 }
 
 #[cfg(test)]

@@ -3,12 +3,12 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::mem::discriminant;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use vigilmon_common::storage::disk::{Level, MinFree};
+use vigilmon_common::fleet::stages::{self, Reported};
+use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::storage::outage::Outage;
 use vigilmon_common::time::Time;
 
@@ -18,34 +18,24 @@ use crate::engine::Handle;
 const MEASURE_INTERVAL: Duration = Duration::from_secs(2);
 const MARKER: &str = "outage-marker";
 
-/// Opens and resolves the low disk space incident. Only changes are reported, so an incident that
-/// was resolved manually does not reopen until the disk has recovered or the process restarts.
+/// Opens and resolves the low disk space incidents.
 pub(super) async fn watch(directory: PathBuf, min: MinFree, engine: Handle) -> anyhow::Result<()> {
-    let (mut reported, mut is_failing) = (None, false);
+    let (mut reported, mut is_failing) = (Reported::default(), false);
     loop {
         let path = directory.clone();
-        let measured = tokio::task::spawn_blocking(move || measure(&path, min)).await?;
+        let measured = tokio::task::spawn_blocking(move || DiskSpace::measure(&path)).await?;
         let was_failing = std::mem::replace(&mut is_failing, measured.is_err());
         match measured {
             Err(error) if !was_failing => tracing::warn!(%error, "cannot measure free disk space"),
-            Err(_) | Ok(Level::Marginal) => {}
-            Ok(level) if reported == Some(discriminant(&level)) => {}
-            Ok(level) => {
-                reported = Some(discriminant(&level));
-                let summary = match level {
-                    Level::Low(summary) => Some(summary),
-                    Level::Marginal | Level::Sufficient => None,
-                };
-                engine.set_low_disk(summary).await?;
+            Err(_) => {}
+            Ok(DiskSpace { bytes, inodes }) => {
+                for stage in reported.update(stages::of_disk(min, bytes, inodes)) {
+                    engine.set_stage(stage).await?;
+                }
             }
         }
         tokio::time::sleep(MEASURE_INTERVAL).await;
     }
-}
-
-fn measure(directory: &Path, min: MinFree) -> io::Result<Level> {
-    let DiskSpace { bytes, inodes } = DiskSpace::measure(directory)?;
-    Ok(min.evaluate(bytes, inodes))
 }
 
 /// An empty file whose name passes the time of an outage on to the next process. It is created in

@@ -14,13 +14,16 @@ use tokio_util::sync::CancellationToken;
 use url::Url;
 use vigilmon_common::cluster::{Identity, Member};
 use vigilmon_common::public_url::{self, BasePath};
+use vigilmon_common::storage::disk::MinFree;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
+use super::certificates::Expiry;
 use super::listeners::{Listeners, listen};
 use super::{Leading, Local};
 use crate::demo::DemoSite;
+use crate::disk_space::DiskSpace;
 use crate::engine::IntakeStatus;
 use crate::forward::{Dispatcher, Proof};
 use crate::http::{self, Hosts, HttpServer, Readiness};
@@ -54,6 +57,8 @@ pub(super) struct Process {
     /// What it has while it leads.
     pub(super) leading: watch::Sender<Option<Leading>>,
     pub(super) servers: Supervisor,
+    pub(super) http_expiry: Expiry,
+    pub(super) grpc_expiry: Expiry,
     /// `None`: pages are served without TLS.
     http_tls: Option<ServerTls>,
     /// Set once there are keys.
@@ -63,12 +68,17 @@ pub(super) struct Process {
 impl Process {
     /// Takes the folder and the ports; nothing is served on them yet.
     pub(super) async fn open(
-        options: Options,
+        mut options: Options,
         storage: StorageOptions,
         local: Local,
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
         let folder = DataDir::open(&options.data)?;
+        if storage.has_default_min_free
+            && let Ok(disk) = DiskSpace::measure(folder.path())
+        {
+            options.min_free_space = MinFree::default_for(disk.bytes.total);
+        }
         let listeners = listen(&options)?;
         let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
         let public_url = url_for_people(&options, http)?;
@@ -93,6 +103,8 @@ impl Process {
             } else {
                 None
             },
+            http_expiry: Expiry::of(given.as_ref()),
+            grpc_expiry: Expiry::of(options.grpc_certificate.as_ref()),
             http_tls: given.map(|given| ServerTls::new(None, Some(given))),
             grpc_tls: OnceLock::new(),
             intake: IntakeStatus::closed(),
@@ -233,9 +245,13 @@ impl Process {
     pub(super) fn change_certificates(&self, options: &Options) {
         if let Some(shown) = self.grpc_tls.get() {
             shown.change(options.grpc_certificate.clone());
+            self.grpc_expiry.set(options.grpc_certificate.as_ref());
         }
         match (&self.http_tls, &options.http_certificate) {
-            (Some(shown), Some(_)) => shown.change(options.http_certificate.clone()),
+            (Some(shown), Some(_)) => {
+                shown.change(options.http_certificate.clone());
+                self.http_expiry.set(options.http_certificate.as_ref());
+            }
             (None, None) => {}
             _ => tracing::warn!("enabling or disabling HTTPS requires a restart"),
         }

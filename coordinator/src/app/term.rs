@@ -255,6 +255,13 @@ impl Term {
             );
             self.streams.spawn("alive URL", Policy::Critical, run);
         }
+        for (listener, expiry) in [
+            ("HTTPS", &process.http_expiry),
+            ("gRPC", &process.grpc_expiry),
+        ] {
+            let watch = expiry.clone().watch(listener, engine.clone());
+            self.spawn("certificate expiry", watch);
+        }
         self.spawn("memory release", super::memory::release_periodically());
         let reporter = engine.clone();
         self.spawn(

@@ -121,7 +121,7 @@ fn settings(
     let api_rate = api_rate(flags, &mut file, &mut problems);
     let min_free_space = min_free_space(flags, &mut file, &mut problems);
     let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
-    let storage = storage.check(&mut file, &mut problems);
+    let storage = storage.check(min_free_space.is_none(), &mut file, &mut problems);
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -132,7 +132,7 @@ fn settings(
         keys: keys.map(|given| given.value),
         provision: provision.map(|given| given.value),
         allow_missing_history: flags.allow_missing_history,
-        min_free_space,
+        min_free_space: min_free_space.unwrap_or_default(),
         store_alert_after,
         advertise,
         http,
@@ -182,23 +182,18 @@ fn api_rate(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Opti
     NonZeroU32::new(rate?)
 }
 
-fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> MinFree {
+fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Option<MinFree> {
     let given = file.text_under(
         "--min-free-space",
         &flags.min_free_space,
         "store.min_free_space",
     );
-    let Some(Given { value, place }) = given else {
-        return MinFree::default();
-    };
-    value.parse::<MinFree>().unwrap_or_else(|error| {
-        problems.add(
-            place,
-            format!("`{value}` is not a valid amount"),
-            error.to_string(),
-        );
-        MinFree::default()
-    })
+    let Given { value, place } = given?;
+    let parsed = value.parse::<MinFree>().map_err(|error| {
+        let message = format!("`{value}` is not a valid amount");
+        problems.add(place, message, error.to_string());
+    });
+    parsed.ok()
 }
 
 fn store_alert_after(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Duration {

@@ -29,10 +29,17 @@ pub struct StorageFlags {
 pub struct StorageOptions {
     pub(crate) recover: bool,
     pub(crate) retention: Retention,
+    /// Whether `min_free_space` is unset, and therefore depends on the size of the disk.
+    pub(crate) has_default_min_free: bool,
 }
 
 impl StorageFlags {
-    pub(super) fn check(&self, file: &mut Settings, problems: &mut Problems) -> StorageOptions {
+    pub(super) fn check(
+        &self,
+        has_default_min_free: bool,
+        file: &mut Settings,
+        problems: &mut Problems,
+    ) -> StorageOptions {
         let mut period = |name: &str, given| {
             let (flag, key) = (
                 format!("--{name}-retention"),
@@ -53,6 +60,7 @@ impl StorageFlags {
         StorageOptions {
             recover: self.recover,
             retention,
+            has_default_min_free,
         }
     }
 }

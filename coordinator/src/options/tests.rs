@@ -48,6 +48,9 @@ fn storage_alert_settings_have_defaults_and_limits() {
     let values =
         |text| check(text).map(|(it, _)| (it.min_free_space, it.store_alert_after.as_secs()));
     assert_eq!(values("").unwrap(), (MinFree::Percent(10), 60));
+    assert!(storage("").unwrap().has_default_min_free);
+    let explicit = storage("[store]\nmin_free_space = '10%'").unwrap();
+    assert!(!explicit.has_default_min_free);
     let valid = "[store]\nmin_free_space = '2GB'\nalert_after = '5m'";
     assert_eq!(values(valid).unwrap(), (MinFree::Bytes(2_000_000_000), 300));
     let invalid = "[store]\nmin_free_space = '90%'\nalert_after = '1s'";

@@ -16,6 +16,7 @@ use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use vigilmon_common::join_token::SERVER_NAME;
+use vigilmon_common::time::Time;
 use vigilmon_runtime::tls::{self, InvalidPem};
 
 /// A certificate with its chain and its key, which fit each other.
@@ -116,6 +117,15 @@ impl Certificate {
 
     pub(crate) fn certified(&self) -> Arc<CertifiedKey> {
         Arc::clone(&self.0)
+    }
+
+    /// The earliest expiry in the chain.
+    pub(crate) fn not_after(&self) -> Option<Time> {
+        let expiries = self.0.cert.iter().filter_map(|der| {
+            let (_, parsed) = x509_parser::parse_x509_certificate(der).ok()?;
+            Some(Time::from_secs(parsed.validity().not_after.timestamp()))
+        });
+        expiries.min()
     }
 
     pub(super) fn is_for(&self, name: &str) -> bool {

@@ -87,7 +87,11 @@ pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Fin
             Subject::System(facts) => {
                 let remedy = format!("run `vigilmon incident show {id}`");
                 let text = facts.summary.clone();
-                Some(finding("incidents", FindingLevel::Fail, text, &remedy))
+                let level = match incident.reason.code {
+                    ReasonCode::CertificateExpiring => FindingLevel::Warn,
+                    _ => FindingLevel::Fail,
+                };
+                Some(finding("incidents", level, text, &remedy))
             }
             Subject::Monitor(facts) => {
                 let lasts = now.since(incident.started_at);

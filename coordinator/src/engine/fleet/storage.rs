@@ -1,14 +1,17 @@
-//! Stores the `store_failing` incidents. `vigilmon_common::storage` decides their content.
+//! Stores the incidents about the coordinator's storage and certificates. `vigilmon_common` decides
+//! their content.
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use vigilmon_common::fleet::presence::WARM_UP;
+use vigilmon_common::fleet::stages::Stage;
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Author, Resolution};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::storage::disk::Level;
 use vigilmon_common::storage::outage::{self, Outage, Report};
 use vigilmon_common::storage::{Snapshot, disk, lost_commits};
 use vigilmon_common::time::Time;
@@ -51,7 +54,17 @@ impl Handle {
     /// # Errors
     /// The store failed, or the engine is stopping.
     pub async fn set_low_disk(&self, summary: Option<String>) -> Result<(), CommandError> {
-        self.with_fleet(move |fleet| Box::pin(fleet.set_low_disk(summary)))
+        self.set_stage(Stage {
+            code: ReasonCode::StoreFailing,
+            about: disk::ABOUT.to_owned(),
+            level: summary.map_or(Level::Sufficient, Level::Low),
+        })
+        .await
+    }
+
+    /// Opens, updates or resolves the incident of a stage.
+    pub(crate) async fn set_stage(&self, stage: Stage) -> Result<(), CommandError> {
+        self.with_fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
             .await
     }
 
@@ -166,20 +179,26 @@ impl Handle {
 }
 
 impl ProjectFleet<'_> {
-    async fn set_low_disk(&mut self, summary: Option<String>) -> Result<(), Failure> {
-        let (code, now) = (ReasonCode::StoreFailing, self.context.clock.now());
-        let Some(summary) = summary else {
-            return self.close_system(&cause_key(code, disk::ABOUT), now).await;
+    async fn set_stage(&mut self, Stage { code, about, level }: Stage) -> Result<(), Failure> {
+        let now = self.context.clock.now();
+        let summary = match level {
+            Level::Low(summary) => summary,
+            Level::Marginal => return Ok(()),
+            Level::Sufficient => return self.close_system(&cause_key(code, &about), now).await,
         };
+        tracing::warn!(reason = summary, "the coordinator needs attention");
         let cause = Cause {
             code,
-            about: disk::ABOUT.to_owned(),
+            about,
             summary,
             affected: Vec::new(),
             since: now,
             project: ProjectId::DEFAULT,
         };
-        self.open_system(cause, now).await
+        match self.is_open(code, &cause.about) {
+            true => self.keep_system(cause, None, now).await,
+            false => self.open_system(cause, now).await,
+        }
     }
 
     async fn record_outage(&mut self, outage: Outage) -> Result<(), Failure> {

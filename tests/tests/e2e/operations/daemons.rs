@@ -2,13 +2,16 @@
 //! SIGHUP.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
+use vigilmon_tests::authority::Authority;
 use vigilmon_tests::background;
+use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::ports;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::programs;
@@ -257,6 +260,46 @@ fn sighup_brings_new_certificates_and_log_filter_and_a_bad_file_keeps_the_old() 
         run("vigilmon-coordinator", &["--config", config, "--health"]).0,
         Some(2)
     );
+}
+
+#[test]
+fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
+    let (folder, authority) = (folder(), Authority::new());
+    let issue = |days_left: i64| {
+        // The file system provides the current time.
+        let now = folder.path().metadata().unwrap().mtime();
+        let not_after = Duration::from_secs((now + days_left * 86_400).unsigned_abs());
+        authority.issue(folder.path(), |it| {
+            it.not_after = rcgen::date_time_ymd(1970, 1, 1) + not_after
+        });
+    };
+    issue(13);
+    let file = folder.path().join("coordinator.toml");
+    let listener = "listen = '127.0.0.1:0'\ntls_cert_file = 'cert.pem'\ntls_key_file = 'key.pem'";
+    fs::write(&file, format!("[http]\n{listener}\n[grpc]\n{listener}\n")).unwrap();
+    let process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+        .args([Path::new("--config"), &file])
+        .folder(folder.path())
+        .start(&file.with_extension("log"));
+    let wait_for = |findings: &[&str]| {
+        wait::until_a_command_says("doctor has the expected findings", SOON, || {
+            let doctor = run_without_context(folder.path(), &["doctor", "-o", "json"]);
+            findings.iter().all(|it| doctor.out.contains(it))
+        });
+    };
+    wait_for(&[
+        "HTTPS certificate chain expires",
+        "gRPC certificate chain expires",
+    ]);
+    issue(-1);
+    process.signal(Signal::HUP);
+    wait_for(&[
+        "HTTPS certificate chain expired",
+        "gRPC certificate chain expired",
+    ]);
+    issue(15);
+    process.signal(Signal::HUP);
+    wait_for(&["0 open, none long-running"]);
 }
 
 #[test]

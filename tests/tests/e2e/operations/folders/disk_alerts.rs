@@ -66,16 +66,26 @@ fn system(delivery: &Delivery) -> String {
 }
 
 #[test]
-fn low_disk_space_opens_a_system_incident_until_space_is_freed() {
+fn low_disk_space_alerts_again_after_an_acknowledgment_until_space_is_freed() {
     let fixture = Fixture::start(Options::coordinator().env("VIGILMON_MIN_FREE_SPACE", "40%"));
     fixture.disk.occupy(SMALL * 65 / 100);
     let opened = fixture.wait_for("system.opened");
     assert!(system(&opened).contains("almost full"), "{opened:?}");
+    run(&fixture.cli, &format!("incident ack {}", opened.incident()));
+    fixture.disk.occupy(SMALL * 28 / 100);
+    let urgent = fixture
+        .receiver
+        .wait_for(HOOK, "a second alert", SOON, |it| {
+            it.kind() == "system.opened" && system(it).contains("about to fill up")
+        });
     fixture.disk.make_room();
-    assert_eq!(
-        fixture.wait_for("system.resolved").incident(),
-        opened.incident()
-    );
+    for alert in [opened, urgent] {
+        fixture
+            .receiver
+            .wait_for(HOOK, "its resolution", SOON, |it| {
+                it.kind() == "system.resolved" && it.incident() == alert.incident()
+            });
+    }
 }
 
 #[test]
