@@ -74,7 +74,7 @@ impl SmallDisk {
         }
     }
 
-    /// Occupies this many bytes.
+    /// Occupies this many more bytes.
     pub fn occupy(&self, bytes: u64) {
         let filler = File::options()
             .create(true)

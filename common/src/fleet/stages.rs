@@ -93,7 +93,7 @@ mod tests {
     fn changes(reported: &mut Reported, stages: [Stage; 2], name: fn(&Stage) -> &str) -> String {
         let describe = |it: &Stage| match it.level {
             Level::Low(_) => format!("+{}", name(it)),
-            _ => format!("-{}", name(it)),
+            Level::Marginal | Level::Sufficient => format!("-{}", name(it)),
         };
         let all: Vec<_> = reported.update(stages).iter().map(describe).collect();
         all.join(" ")

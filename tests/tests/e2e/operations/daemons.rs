@@ -283,7 +283,16 @@ fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
         .start(&file.with_extension("log"));
     let wait_for = |findings: &[&str]| {
         wait::until_a_command_says("doctor has the expected findings", SOON, || {
-            let doctor = run_without_context(folder.path(), &["doctor", "-o", "json"]);
+            let doctor = run_without_context(
+                folder.path(),
+                &[
+                    "doctor",
+                    "--context",
+                    "vigilmon-data/context.toml",
+                    "-o",
+                    "json",
+                ],
+            );
             findings.iter().all(|it| doctor.out.contains(it))
         });
     };
