@@ -145,7 +145,8 @@ impl MailServer {
         url.into()
     }
 
-    /// From now on refuses these addresses with these answers, and takes all others.
+    /// From now on refuses these addresses with these answers, and takes all others. The address `DATA`
+    /// sets the reply to every message.
     pub fn refuse(&self, refusals: &[(&str, &str)]) {
         let lines = refusals
             .iter()

@@ -51,6 +51,8 @@ mod queue;
 mod rate_limit;
 mod rejections;
 mod settled;
+#[doc(hidden)]
+pub mod smtp;
 mod step;
 mod waiting;
 

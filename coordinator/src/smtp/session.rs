@@ -18,6 +18,7 @@ use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter,
 use tokio::net::UdpSocket;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
+use vigilmon_common::notify::delivery::smtp::{Cause, Stage};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_runtime::tls_failure::TlsFailure;
 
@@ -131,7 +132,7 @@ impl Sessions {
             Some(connection) => connection,
             None => self.connect().await.map_err(|trouble| {
                 claim.connection_failed();
-                trouble.of_relay()
+                trouble.failure(Stage::Setup)
             })?,
         };
         Ok(Session {
@@ -253,14 +254,25 @@ impl Session<'_> {
             let failure = Failure::new(FailureKind::Permanent, NEEDS_UTF8);
             return Err(SendError::Email(failure));
         }
-        let to = std::slice::from_ref(to);
-        if let Err(trouble) = self.begin(from, to).await {
+        let transaction = async {
+            let begun = self.begin(from, std::slice::from_ref(to)).await;
+            begun.map_err(|trouble| (Stage::Setup, trouble))?;
+            let added = self.add_recipient(to).await;
+            added.map_err(|trouble| (Stage::Recipient, trouble))?;
+            let sent = self.hand_over(text).await;
+            sent.map_err(|trouble| (Stage::Data, trouble))
+        };
+        let Err((stage, trouble)) = transaction.await else {
+            return Ok(());
+        };
+        let failure = trouble.failure(stage);
+        if trouble.cause(stage) == Cause::Sender || failure.kind == FailureKind::Doubtful {
+            // An open session would delay alerts while the mailing is paused.
             self.is_broken = true;
-            return Err(SendError::Server(trouble.of_relay()));
+            return Err(SendError::Server(failure));
         }
-        let mut answers = self.complete(to, text).await.map_err(SendError::Email)?;
-        let rejection = answers.refused.pop();
-        rejection.map_or(Ok(()), |(_, failure)| Err(SendError::Email(failure)))
+        self.is_broken = stage == Stage::Data || trouble.ends_session() || !self.reset().await;
+        Err(SendError::Email(failure))
     }
 
     /// Sends one mail to those of its receivers whom the relay takes.
@@ -278,7 +290,7 @@ impl Session<'_> {
         }
         if let Err(trouble) = self.begin(from, to).await {
             self.is_broken = true;
-            return Err(trouble.of_relay());
+            return Err(trouble.failure(Stage::Setup));
         }
         self.complete(to, text).await
     }
@@ -289,14 +301,12 @@ impl Session<'_> {
             Ok(refused) => refused,
             Err(trouble) => {
                 self.is_broken = true;
-                return Err(trouble.of_relay());
+                return Err(trouble.failure(Stage::Recipient));
             }
         };
         if refused.len() == to.len() {
             // Where this fails, so does the next mail, and says why.
-            self.is_broken = within(ANSWER_WITHIN, self.connection.command(Rset))
-                .await
-                .is_err();
+            self.is_broken = !self.reset().await;
             let taken = None;
             return Ok(Answers { refused, taken });
         }
@@ -308,9 +318,13 @@ impl Session<'_> {
             Err(trouble) => {
                 self.is_broken = true;
                 if refused.is_empty() {
-                    return Err(trouble.of_relay());
+                    return Err(trouble.failure(Stage::Data));
                 }
-                Ok(Answers::not_even(refused, to.len(), &trouble.of_relay()))
+                Ok(Answers::not_even(
+                    refused,
+                    to.len(),
+                    &trouble.failure(Stage::Data),
+                ))
             }
         }
     }
@@ -329,21 +343,32 @@ impl Session<'_> {
 
     /// Sends `RCPT TO` for each recipient. Returns the positions of the rejected ones, with the reasons.
     async fn add_recipients(&mut self, to: &[Address]) -> Result<Vec<(usize, Failure)>, Trouble> {
-        let connection = &mut self.connection;
         let asking = async {
             let mut refused = Vec::new();
             for (place, receiver) in to.iter().enumerate() {
-                let ask = Rcpt::new(receiver.clone(), Vec::new());
-                match within(ANSWER_WITHIN, connection.command(ask)).await {
-                    Ok(_) => {}
+                match self.add_recipient(receiver).await {
+                    Ok(()) => {}
                     Err(trouble) if trouble.ends_session() => return Err(trouble),
-                    Err(trouble) => refused.push((place, trouble.of_receiver())),
+                    Err(trouble) => refused.push((place, trouble.failure(Stage::Recipient))),
                 }
             }
             Ok(refused)
         };
         let asked = timeout(RECEIVERS_WITHIN, asking).await;
         asked.unwrap_or(Err(Trouble::Silence(RECEIVERS_WITHIN)))
+    }
+
+    async fn add_recipient(&mut self, to: &Address) -> Result<(), Trouble> {
+        let command = Rcpt::new(to.clone(), Vec::new());
+        within(ANSWER_WITHIN, self.connection.command(command)).await?;
+        Ok(())
+    }
+
+    /// Aborts the transaction. Returns whether the session is still usable.
+    async fn reset(&mut self) -> bool {
+        within(ANSWER_WITHIN, self.connection.command(Rset))
+            .await
+            .is_ok()
     }
 
     /// Hands the text over; the code of the answer.
@@ -379,6 +404,14 @@ async fn within<T>(
     }
 }
 
+/// The innermost error, which for a rejection is the text of the reply.
+fn root_cause(mut error: &(dyn Error + 'static)) -> String {
+    while let Some(source) = error.source() {
+        error = source;
+    }
+    one_line(&error.to_string())
+}
+
 impl Trouble {
     /// Whether nothing more can be asked in this session: it broke, or the relay closes it (421).
     fn ends_session(&self) -> bool {
@@ -388,18 +421,16 @@ impl Trouble {
         }
     }
 
-    /// As the answer to one receiver.
-    fn of_receiver(&self) -> Failure {
-        self.failure("")
+    fn cause(&self, stage: Stage) -> Cause {
+        match self {
+            Self::Answer(error) if error.status().is_some() => Cause::of(stage, &root_cause(error)),
+            Self::Answer(_) | Self::Silence(_) if stage == Stage::Setup => Cause::Sender,
+            Self::Answer(_) | Self::Silence(_) => Cause::Unknown,
+        }
     }
 
-    /// As what the relay said to the whole mail.
-    fn of_relay(&self) -> Failure {
-        self.failure("the SMTP server returned ")
-    }
-
-    /// What it means. A wrong setting of ours is likely being mended.
-    fn failure(&self, before_code: &str) -> Failure {
+    /// The error to report, and whether to retry.
+    fn failure(&self, stage: Stage) -> Failure {
         let error = match self {
             Self::Answer(error) => error,
             Self::Silence(limit) => {
@@ -408,14 +439,7 @@ impl Trouble {
                 return Failure::transient(text);
             }
         };
-        let mut cause: &(dyn Error + 'static) = error;
-        while let Some(source) = cause.source() {
-            cause = source;
-        }
-        let cause: String = one_line(&cause.to_string())
-            .chars()
-            .take(SAID_MAX)
-            .collect();
+        let cause: String = root_cause(error).chars().take(SAID_MAX).collect();
         let Some(code) = error.status().map(|code| code.to_string()) else {
             let trust_remedy = match cause.contains("CaUsedAsEndEntity") {
                 true => "configure the SMTP server with a non-CA certificate (CA:FALSE)",
@@ -426,7 +450,10 @@ impl Trouble {
                 None => format!("{UNUSABLE}{cause}"),
             });
         };
-        let text = format!("{before_code}{code} {cause}");
+        let text = match stage == Stage::Recipient && !self.ends_session() {
+            true => format!("{code} {cause}"),
+            false => format!("the SMTP server returned {code} {cause}"),
+        };
         // As a word: `heloise@example.com` may be refused too.
         let mut words = cause.split(|c: char| !c.is_ascii_alphanumeric());
         let of_hello = words
@@ -440,7 +467,10 @@ impl Trouble {
                 FailureKind::Doubtful,
                 format!("{text}; set --smtp-hello to a hostname that the SMTP server accepts"),
             ),
-            _ if error.is_permanent() => Failure::new(FailureKind::Permanent, text),
+            _ if error.is_permanent() => match self.cause(stage) {
+                Cause::Email => Failure::new(FailureKind::Permanent, text),
+                Cause::Sender | Cause::Unknown => Failure::new(FailureKind::Rejected, text),
+            },
             _ => Failure::transient(text),
         }
     }

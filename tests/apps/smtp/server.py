@@ -58,6 +58,8 @@ class Keep:
         return answer
 
     async def handle_DATA(self, server, session, envelope) -> str:  # noqa: N802, named by aiosmtpd
+        if not (answer := self.answer_to("DATA")).startswith("250"):
+            return answer
         message = message_from_bytes(envelope.original_content, policy=policy.default)
         parts = {
             kind: message.get_body(preferencelist=(kind,)) for kind in ("plain", "html")

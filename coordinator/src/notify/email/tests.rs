@@ -75,6 +75,7 @@ async fn what_the_relay_says_decides_whether_to_try_again() {
     for (line, kind) in [
         ("450 greylisted", FailureKind::Transient),
         ("550 no such mailbox", FailureKind::Permanent),
+        ("550 5.4.5 Daily limit exceeded", FailureKind::Rejected),
         ("530 authentication required", FailureKind::Doubtful),
         ("504 Helo command rejected", FailureKind::Doubtful),
         (

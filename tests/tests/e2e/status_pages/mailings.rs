@@ -269,6 +269,29 @@ fn an_unavailable_server_skips_nobody_and_a_rejection_affects_one_recipient() {
 }
 
 #[test]
+fn an_exhausted_provider_quota_delays_alerts_and_mailings_without_losing_them() {
+    const QUOTA: &str = "550 5.4.5 Daily user sending limit exceeded";
+    let acme = Acme::start(2, "");
+    acme.smtp.refuse(&[("DATA", QUOTA)]);
+    ok(
+        &acme.cli,
+        &format!("channel add ops --email {}", address(9)),
+    );
+    acme.post("News");
+    background::get(&format!("{}/fail", acme.ping_urls[0])).unwrap();
+    assert_eq!(acme.wait_for_error(QUOTA)["pending"][0]["remaining"], 2);
+    wait::until_a_command_says("the alert is rejected", WITHIN, || {
+        let deliveries = json(&acme.cli, "channel deliveries ops");
+        deliveries.to_string().contains(QUOTA)
+    });
+
+    acme.smtp.refuse(&[]);
+    assert!(acme.received(9, 0).subject.contains("private-a"));
+    acme.wait_until_sent();
+    assert_eq!([acme.posts_to(1), acme.posts_to(2)], [["News"]; 2]);
+}
+
+#[test]
 fn subscriber_emails_count_toward_the_quota_and_leave_a_fifth_for_alerts() {
     let margin = Duration::from_mins(2);
     wait::until_true("the quota is not about to reset", 2 * margin, || {
