@@ -238,7 +238,7 @@ impl Service {
         content_type: JSON,
         headers: |_| Vec::new(),
         requests: |_, _| Vec::new(),
-        answer: |settings, reply| reply.quoting(None, settings),
+        answer: |settings, reply| reply.api_answer(None, settings),
         moved: |_| None,
         opens_alert: None,
         no_digests_if: None,
@@ -355,7 +355,8 @@ impl Reply {
 /// The meaning of an answer whose body is plain text. A refusal is repeated, since only the service
 /// knows what it disliked.
 pub(super) fn plain_answer(url: &str, reply: &Reply) -> Answer {
-    reply.answer(&said(&String::from_utf8_lossy(&reply.body), url))
+    let failure = reply.false_success(url);
+    failure.unwrap_or_else(|| reply.answer(&said(&String::from_utf8_lossy(&reply.body), url)))
 }
 
 /// One line of what a service said, without what of the URL may be a secret.

@@ -75,10 +75,53 @@ fn the_url_of_a_hosted_service_can_be_its_endpoint() {
 
 #[test]
 fn a_sign_in_page_in_front_of_an_api_is_not_a_delivery() {
-    let names = "apprise google_chat gotify home_assistant matrix jira pushover signal twilio";
-    for service in names.split(' ').map(|name| Service::named(name).unwrap()) {
+    for service in SERVICES {
         let page = failure(service, 200, "\r\n<!doctype html><title>Sign in</title>");
         assert!(page.text.contains("is a web page"), "{service:?}");
+    }
+}
+
+#[test]
+fn a_success_status_with_an_error_in_the_body_is_a_rejection() {
+    for (name, body, error) in [
+        (
+            "pushover",
+            r#"{"info":"$","status":1}"#,
+            "no active devices to send to",
+        ),
+        ("pushover", r#"{"errors":["$"],"status":0}"#, "invalid"),
+        (
+            "twilio",
+            r#"{"status":"failed","error_message":"$"}"#,
+            "Queue overflow",
+        ),
+        ("slack", r#"{"ok":false,"error":"$"}"#, "not_authed"),
+        ("slack", r#"{"success":false,"error":"$"}"#, "no room"),
+        ("telegram", r#"{"ok":false,"description":"$"}"#, "no chat"),
+        (
+            "teams",
+            "Microsoft Teams $",
+            "endpoint returned HTTP error 429",
+        ),
+    ] {
+        let failure = failure(
+            Service::named(name).unwrap(),
+            200,
+            &body.replace('$', error),
+        );
+        assert_eq!(failure.kind, FailureKind::Rejected, "{name}");
+        assert!(failure.text.ends_with(error), "{}", failure.text);
+    }
+}
+
+#[test]
+fn an_unpaid_suspended_or_exhausted_account_is_retried() {
+    for service in SERVICES {
+        for status in [400, 402, 403, 429] {
+            let kind = failure(service, status, "{}").kind;
+            let is_retried = matches!(kind, FailureKind::Transient | FailureKind::Rejected);
+            assert!(is_retried, "{service:?} {status}");
+        }
     }
 }
 

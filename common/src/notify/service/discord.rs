@@ -75,6 +75,9 @@ pub(super) fn request(url: &str, message: &Message) -> Request {
 }
 
 pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
+    if let Some(failure) = reply.false_success(url) {
+        return failure;
+    }
     let refusal: Refusal = serde_json::from_slice(&reply.body).unwrap_or_default();
     let code = refusal.code.filter(|code| *code != 0);
     let shown = code.map(|code| format!(" (code {code})"));

@@ -5,7 +5,7 @@ use serde_json::Value;
 use url::Url;
 
 use super::{ACCESS_TOKEN, Answer, PART_MIN, Reply, Settings, said};
-use crate::notify::delivery::Failure;
+use crate::notify::delivery::{Failure, FailureKind};
 
 /// The content type of a JSON body.
 pub const JSON: &str = "application/json";
@@ -97,24 +97,50 @@ impl Reply {
         self.answer(&said(error.unwrap_or(&body), &settings.joined()))
     }
 
-    /// As [`Self::quoting`], for an API that never responds with HTML. A sign-in page or a web client
-    /// at its URL can return 200 without delivering anything.
+    /// As [`Self::quoting`], but a 2xx response also fails if its body is a web page or reports an error.
     #[must_use]
     pub fn api_answer(&self, error: Option<&str>, settings: &Settings) -> Answer {
+        let failure = self.false_success(&settings.joined());
+        failure.unwrap_or_else(|| self.quoting(error, settings))
+    }
+
+    /// The failures that any service can return with a 2xx status: a sign-in page or web client at its
+    /// URL, or the JSON error of Slack, Telegram, Rocket.Chat and compatible services.
+    pub(super) fn false_success(&self, secrets: &str) -> Option<Answer> {
+        if !self.is_success() {
+            return None;
+        }
         let body = String::from_utf8_lossy(&self.body);
-        let is_html = body
+        if body
             .trim_start_matches('\u{feff}')
             .trim_start()
-            .starts_with('<');
-        let answer = self.quoting(error, settings);
-        if is_html && answer == Answer::Delivered {
-            return Answer::Failed(Failure::transient(format!(
+            .starts_with('<')
+        {
+            return Some(Answer::Failed(Failure::transient(format!(
                 "HTTP {}: the response is a web page, not an API response; \
                 check the URL, and that no proxy requires a sign-in",
                 self.status
-            )));
+            ))));
         }
-        answer
+        let json = self.json();
+        let error = json["error"].as_str().or(json["description"].as_str());
+        (json["ok"] == false || json["success"] == false)
+            .then(|| self.undelivered(error.unwrap_or(&body), secrets))
+    }
+
+    pub(super) const fn is_success(&self) -> bool {
+        matches!(self.status, 200..=299)
+    }
+
+    /// The failure for a 2xx response that reports `error`. It is retried, and the fallback channel is
+    /// notified immediately.
+    pub(super) fn undelivered(&self, error: &str, secrets: &str) -> Answer {
+        let text = format!(
+            "HTTP {}, but not delivered: {}",
+            self.status,
+            said(error, secrets)
+        );
+        Answer::Failed(Failure::new(FailureKind::Rejected, text))
     }
 
     /// Masks the credentials in `headers` where the response echoes them.

@@ -117,6 +117,6 @@ fn payload(message: &Message, body: &Body) -> Value {
 }
 
 fn answer(settings: &Settings, reply: &Reply) -> Answer {
-    let answer = reply.quoting(reply.json()["errors"][0].as_str(), settings);
+    let answer = reply.api_answer(reply.json()["errors"][0].as_str(), settings);
     pager::with_rate_limit_pause(answer, reply)
 }

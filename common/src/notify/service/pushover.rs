@@ -122,6 +122,14 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
 
 fn answer(settings: &Settings, reply: &Reply) -> Answer {
     let error = reply.json();
+    let no_devices = error["info"]
+        .as_str()
+        .filter(|info| info.contains("no active devices"));
+    if reply.is_success()
+        && let Some(text) = no_devices.or(error["errors"][0].as_str())
+    {
+        return reply.undelivered(text, &settings.joined());
+    }
     let answer = reply.api_answer(error["errors"][0].as_str(), settings);
     // An invalid parameter appears as a key. Pushover blocks clients that keep causing 4xx responses.
     let is_invalid = |parameter: &str| error[parameter].is_string();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{Message, Outgoing, Problems, Request, Service, Setting, Settings, URL};
+use super::{Answer, Message, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL};
 use crate::notify::chat;
 use crate::notify::delivery::RateLimit;
 use crate::notify::message::RUNBOOK;
@@ -34,6 +34,7 @@ pub static TEAMS: Service = Service {
     ],
     check,
     requests,
+    answer,
     caveat: Some("check the workflow's run history to confirm that it was posted"),
     // The Teams connector's limit for posts by the Flow bot. The webhook responds with 202 regardless.
     rate_limit: Some(RateLimit {
@@ -88,6 +89,15 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
         url: settings.get(URL).to_owned(),
         body: body.to_string(),
     }]
+}
+
+fn answer(settings: &Settings, reply: &Reply) -> Answer {
+    // A connector reports errors with status 200, and `check` cannot detect one behind a proxy.
+    let body = String::from_utf8_lossy(&reply.body);
+    if reply.is_success() && body.contains("endpoint returned HTTP error") {
+        return reply.undelivered(&body, &settings.joined());
+    }
+    reply.api_answer(None, settings)
 }
 
 fn card(message: &Message) -> Value {

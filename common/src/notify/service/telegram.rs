@@ -160,6 +160,6 @@ fn answer(settings: &Settings, reply: &Reply) -> Answer {
     let error = reply.json();
     let wait = error["parameters"]["retry_after"].as_u64();
     reply
-        .quoting(error["description"].as_str().or(Some("")), settings)
+        .api_answer(error["description"].as_str().or(Some("")), settings)
         .with_retry_after(wait.map(Duration::from_secs))
 }

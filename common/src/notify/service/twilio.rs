@@ -154,6 +154,12 @@ fn truncate(mut text: String, max: usize) -> String {
 
 fn answer(settings: &Settings, reply: &Reply) -> Answer {
     let error = reply.json();
+    if reply.is_success()
+        && let Some(status @ ("failed" | "undelivered" | "canceled")) = error["status"].as_str()
+    {
+        let text = error["error_message"].as_str().unwrap_or(status);
+        return reply.undelivered(text, &settings.joined());
+    }
     let code = error["code"].as_u64();
     let text = error["message"].as_str().map(|text| match code {
         Some(code) => format!("error {code}: {text}"),
