@@ -76,11 +76,24 @@ fn server_and_action(settings: &Settings) -> (String, String) {
 fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     let mut message = chat::escaped(&outgoing.message, escape);
     message.runbook_url = message.runbook_url.map(|url| url.replace('{', "%7B"));
-    let body = json!({
+    let mut body = json!({
         "title": chat::plain_title(&message),
         "message": chat::plain_body(&message, MESSAGE_MAX),
     });
     let (server, action) = server_and_action(settings);
+    // Other integrations define their own keys in `data`, and may reject these.
+    if action.starts_with("mobile_app_") && message.is_critical_alert() {
+        // `priority` and `ttl` are for Android, and `push` is for iOS:
+        // https://companion.home-assistant.io/docs/notifications/critical-notifications
+        body["data"] = json!({
+            "priority": "high",
+            "ttl": 0,
+            "push": {
+                "interruption-level": "critical",
+                "sound": { "name": "default", "critical": 1, "volume": 1.0 },
+            },
+        });
+    }
     vec![Request {
         url: endpoint(&server, &["api", "services", "notify", &action], &[]),
         body: body.to_string(),
@@ -121,8 +134,10 @@ fn answer(settings: &Settings, reply: &Reply) -> Answer {
 #[cfg(test)]
 mod tests {
     use super::super::ACCESS_TOKEN;
-    use super::super::testkit::{json, outgoing, problems, settings};
+    use super::super::testkit::{json, outgoing, problems, settings, transitions};
     use super::*;
+    use crate::incident::Scope;
+    use crate::incident::TransitionKind::{Opened, Resolved, Widened};
     use crate::notify::body::Body;
     use crate::notify::testkit::START;
 
@@ -140,6 +155,22 @@ mod tests {
                 requests(&settings, &outgoing(Body::of_test(START)))[0].url,
                 format!("http://example.org/ha/api/services/notify/{expected}")
             );
+        }
+    }
+
+    #[test]
+    fn only_a_critical_alert_to_the_companion_app_is_urgent() {
+        let events = transitions(Scope::Regional, &[Opened, Widened, Resolved]);
+        let data = |action, event: usize| {
+            let settings = settings(&[(URL, "http://example.org"), (ACTION, action)]);
+            json(&requests(&settings, &events[event])[0])["data"].take()
+        };
+        let urgent = data("notify.mobile_app_a", 1);
+        assert_eq!(urgent["priority"], "high");
+        assert_eq!(urgent["ttl"], 0);
+        assert_eq!(urgent["push"]["sound"]["critical"], 1);
+        for (action, event) in [("mobile_app_a", 0), ("mobile_app_a", 2), ("family", 1)] {
+            assert!(data(action, event).is_null(), "{action} {event}");
         }
     }
 
