@@ -34,7 +34,7 @@ pub struct Project {
 }
 
 impl Project {
-    /// The `default` project, which has no stored record.
+    /// The `default` project, which has no stored record until its email limit is set.
     #[must_use]
     pub fn default_project() -> Self {
         Self {

@@ -46,6 +46,8 @@ mod apart;
 mod copies;
 mod digests;
 mod effects;
+#[doc(hidden)]
+pub mod limit_notice;
 mod pace;
 mod queue;
 mod rate_limit;

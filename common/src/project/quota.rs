@@ -146,7 +146,7 @@ impl Quota {
 pub struct Usage {
     /// In the order of [`Resource::ALL`].
     pub resources: Vec<(Resource, Quota)>,
-    /// The emails of the current UTC day. `None` for `default`, whose emails are not counted.
+    /// The emails of the current UTC day. `None` for `default` while it has no email limit.
     pub emails: Option<Quota>,
 }
 
@@ -234,6 +234,13 @@ impl Project {
         })
     }
 
+    /// Whether its emails are counted. Without a limit, `default` saves that commit for each email.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counts_emails(&self) -> bool {
+        !self.id.is_default() || self.overrides.mails.is_some()
+    }
+
     /// Adds `emails` to the count of the current day. Either all of them fit or none is counted.
     ///
     /// # Errors
@@ -260,11 +267,11 @@ impl Project {
                      has {emails} recipients"
                 ),
             },
-            hint: format!("wait until 00:00 UTC, or {RAISE_LIMIT}"),
+            hint: self.email_limit_hint(),
         })
     }
 
-    /// Adds one email to a status page subscriber to the count of the current day.
+    /// Adds one subscriber email or invitation to the count of the current day.
     ///
     /// # Errors
     /// Only a fifth of the daily limit is left, which is reserved for alerts.
@@ -284,7 +291,7 @@ impl Project {
                 self.with_plan(self.overrides.mails.is_some()),
                 counted(limit, "email"),
             ),
-            hint: format!("wait until 00:00 UTC, or {RAISE_LIMIT}"),
+            hint: self.email_limit_hint(),
         })
     }
 
@@ -334,6 +341,14 @@ impl Project {
                 Err(problems)
             }
         }
+    }
+
+    fn email_limit_hint(&self) -> String {
+        let raise = match self.id.is_default() {
+            true => "raise the limit with `vigilmon project set default --max-mails N`",
+            false => RAISE_LIMIT,
+        };
+        format!("wait until 00:00 UTC, or {raise}")
     }
 
     fn with_plan(&self, is_custom: bool) -> String {

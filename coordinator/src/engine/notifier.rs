@@ -74,6 +74,11 @@ impl Channels for Handle {
         Some(Untrusted { members })
     }
 
+    fn email_limit(&self, channel: &Channel) -> Option<u32> {
+        let project = self.context.projects.get(channel.project);
+        project.settings().limits().mails
+    }
+
     async fn reserve_emails(&self, channel: &Channel, emails: u32) -> Result<Time, Failure> {
         let project = self.in_project_of(channel.project);
         let reserved = Handle::reserve_emails(&project, emails).await;

@@ -99,7 +99,8 @@ impl Projects {
             let directory = directories.remove(&settings.id).unwrap_or_default();
             new_state(settings, directory, public_url, state.epoch)
         };
-        let default = load(Project::default_project());
+        let stored = state.projects.get(&ProjectId::DEFAULT).cloned();
+        let default = load(stored.unwrap_or_else(Project::default_project));
         let projects = Self(Arc::new(Registry {
             default: Arc::clone(&default),
             all: RwLock::default(),
@@ -110,7 +111,7 @@ impl Projects {
             epoch: state.epoch,
         }));
         projects.insert(default);
-        for settings in state.projects.values() {
+        for settings in state.projects.values().filter(|it| !it.id.is_default()) {
             projects.insert(load(settings.clone()));
         }
         for incident in state.incidents.values() {

@@ -6,7 +6,7 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
-use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind};
+use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind, limit_notice};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::{Row, message_key};
 use vigilmon_common::notify::service::{Outgoing, Settings};
@@ -105,6 +105,23 @@ impl Senders {
         let attempted = self.try_send(channel, attempt, now).await;
         fault::point("after-send");
         attempted.unwrap_or_else(Attempted::failed)
+    }
+
+    /// Sends the notice about the daily email limit in place of a notification.
+    pub(super) async fn send_limit_notice(
+        &self,
+        channel: &Channel,
+        attempt: &Attempt<'_>,
+        to: &[String],
+        reason: &str,
+        now: Time,
+    ) {
+        if let (Some(mailer), Ok(blocked)) = (&self.mailer, self.message(channel, attempt)) {
+            let notice = limit_notice::message(blocked, reason, now);
+            mailer
+                .send_once_a_day(channel.project, to, &attempt.rows[0], &notice, now)
+                .await;
+        }
     }
 
     async fn try_send(

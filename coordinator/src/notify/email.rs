@@ -4,12 +4,17 @@
 //! the same mail to whoever looks; the messages of one incident refer to a common root and are
 //! shown as one thread. The relay is the operator's own: the address policy does not bind it.
 
+use std::sync::{Mutex, PoisonError};
+
 use askama::Template;
 use lettre::Address;
 use lettre::message::{Mailbox, Message as Mail, MultiPart};
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::notify::delivery::limit_notice::Notified;
 use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, Refusal};
 use vigilmon_common::notify::message::{Fact, Message};
 use vigilmon_common::notify::row::{Recipients, Row, RowSubject, message_key};
+use vigilmon_common::time::Time;
 
 use crate::smtp::{self, Answers, Session, Sessions, Smtp, address};
 
@@ -17,6 +22,7 @@ use crate::smtp::{self, Answers, Session, Sessions, Smtp, address};
 pub(super) struct Mailer {
     sessions: Sessions,
     from: Mailbox,
+    notified: Mutex<Notified>,
 }
 
 /// One receiver of a mail.
@@ -57,7 +63,11 @@ impl Mailer {
     pub(super) fn new(smtp: Smtp) -> anyhow::Result<Self> {
         let from = smtp.sender();
         let sessions = Sessions::new(smtp)?;
-        Ok(Self { sessions, from })
+        Ok(Self {
+            sessions,
+            from,
+            notified: Mutex::default(),
+        })
     }
 
     /// Sends one mail to those of a channel's receivers to whom the rows go: the same for all of them.
@@ -87,6 +97,39 @@ impl Mailer {
         }
         session.leave().await;
         outcome.attempted()
+    }
+
+    /// Sends the limit notice to the recipients of `blocked` who have not received it today.
+    pub(super) async fn send_once_a_day(
+        &self,
+        project: ProjectId,
+        to: &[String],
+        blocked: &Row,
+        notice: &Message,
+        now: Time,
+    ) {
+        let notified = || self.notified.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due = receivers(to, &blocked.recipients).unwrap_or_default();
+        let mut row = blocked.clone();
+        row.key.push_str("_limit");
+        let done = due.extract_if(.., |it| !notified().claim(project, &it.identity, now));
+        row.recipients.without.extend(done.map(|it| it.identity));
+        if due.is_empty() {
+            return;
+        }
+        let attempted = self.send(to, &[row], notice).await;
+        match attempted.answer {
+            Answer::Delivered => return,
+            Answer::ByReceiver { mut refusals, .. } => {
+                refusals.retain(|refusal| !refusal.is_final());
+                due.retain(|it| refusals.iter().any(|one| one.receiver == it.identity));
+            }
+            Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => {}
+        }
+        tracing::warn!(channel = %blocked.channel, error = attempted.detail, "email limit notice not sent");
+        for recipient in due {
+            notified().release(project, recipient.identity);
+        }
     }
 
     /// Sends the mail to receivers that can share a transaction.

@@ -4,33 +4,45 @@
 //! that the SMTP server does not accept are refunded, so retries do not use up the quota.
 
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::delivery::{Answer, Attempted};
+use vigilmon_common::notify::delivery::{Answer, Attempted, FailureKind};
+use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::time::Time;
 
-use super::attempt::Attempt;
+use super::attempt::{Attempt, Senders};
 use super::email;
 use super::worker::Channels;
 
-/// Runs `send`, unless it would exceed the email limit of the channel's project.
+/// Sends a notification, unless it would exceed the email limit of the channel's project.
 pub(super) async fn within_email_limit(
     channels: &dyn Channels,
+    senders: &Senders,
     channel: &Channel,
     attempt: &Attempt<'_>,
-    send: impl Future<Output = Attempted>,
+    now: Time,
 ) -> Attempted {
-    let recipients = match &channel.kind {
-        ChannelKind::Email { to } if !channel.project.is_default() => {
-            let to = attempt.untrusted.as_ref().map_or(to, |it| &it.members);
-            email::recipient_count(to, &attempt.rows[0].recipients)
+    let send = Box::pin(senders.send(channel, attempt, now));
+    let (row, limit) = (&attempt.rows[0], channels.email_limit(channel));
+    let to = match &channel.kind {
+        ChannelKind::Email { to } if limit.is_some() || !channel.project.is_default() => {
+            attempt.untrusted.as_ref().map_or(to, |it| &it.members)
         }
-        _ => 0,
+        _ => return send.await,
     };
+    let recipients = email::recipient_count(to, &row.recipients);
     if recipients == 0 {
         return send.await;
     }
     let count = |emails: usize| u32::try_from(emails).unwrap_or(u32::MAX);
     let reserved_at = match channels.reserve_emails(channel, count(recipients)).await {
         Ok(at) => at,
-        Err(failure) => return Attempted::failed(failure),
+        Err(failure) => {
+            // A test reports the error to its caller, and a limit of 0 disables email.
+            let is_test = matches!(row.subject, RowSubject::Test(_));
+            if failure.kind == FailureKind::Permanent && !is_test && limit != Some(0) {
+                Box::pin(senders.send_limit_notice(channel, attempt, to, &failure.text, now)).await;
+            }
+            return Attempted::failed(failure);
+        }
     };
     let attempted = send.await;
     let unsent = match &attempted.answer {

@@ -61,6 +61,12 @@ pub trait Channels: Send + Sync {
         None
     }
 
+    /// The daily email limit of the channel's project, if it has one.
+    #[doc(hidden)]
+    fn email_limit(&self, _channel: &Channel) -> Option<u32> {
+        None
+    }
+
     /// Counts emails toward the daily limit of the channel's project, and returns the time at which
     /// they were counted. By default, there is no limit.
     async fn reserve_emails(&self, _channel: &Channel, _emails: u32) -> Result<Time, Failure> {
@@ -458,8 +464,8 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
                     .then(|| shared.channels.down_in_project_of(&channel))
                     .flatten(),
             };
-            let send = Box::pin(shared.senders.send(&channel, &attempt, at));
-            let mut met = within_email_limit(&*shared.channels, &channel, &attempt, send).await;
+            let (channels, senders) = (&*shared.channels, &shared.senders);
+            let mut met = within_email_limit(channels, senders, &channel, &attempt, at).await;
             if is_digest {
                 met.detail = format!(
                     "{} (in a digest of {} notifications)",

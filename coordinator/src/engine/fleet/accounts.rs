@@ -72,7 +72,9 @@ impl ProjectFleet<'_> {
             Err(error) => return Ok(Err(error)),
         };
         if new.emailed {
-            self.reserve_emails(1).await?;
+            let count = self.directory.read().emails();
+            self.save_email_count(project.reserve_subscriber_email(count, now)?)
+                .await?;
         }
         self.commit_accounts(Some(by), update, now).await?;
         Ok(Ok(invitation.expires_at))

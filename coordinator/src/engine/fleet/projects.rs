@@ -54,15 +54,17 @@ impl ProjectFleet<'_> {
         edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send,
     ) -> Result<(), Failure> {
         let former = self.project.settings();
-        if former.id.is_default() {
+        let project = edit(&former)?;
+        let mut allowed = Project::default_project();
+        allowed.overrides.mails = project.overrides.mails;
+        if former.id.is_default() && project != allowed {
             return Err(CommandError::Refused {
-                message: "the `default` project cannot be changed".to_owned(),
-                hint: "it is always trusted and unlimited; create another project instead"
+                message: "the `default` project cannot be changed, except for its email limit"
                     .to_owned(),
+                hint: "create another project instead".to_owned(),
             }
             .into());
         }
-        let project = edit(&former)?;
         if project == *former {
             return Ok(());
         }
@@ -72,7 +74,9 @@ impl ProjectFleet<'_> {
         // Both the project's admins and the operators see the change in their audit log.
         let mut changes = vec![Change::PutProject(project.clone()), entry.clone()];
         audit::assign(&mut changes, project.id);
-        changes.push(entry);
+        if !project.id.is_default() {
+            changes.push(entry);
+        }
         self.fleet.commit(changes).await?;
         let trust_changed = project.trusted != former.trusted;
         self.project.set_settings(project);

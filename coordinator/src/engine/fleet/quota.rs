@@ -55,8 +55,7 @@ impl ProjectFleet<'_> {
     }
 
     pub(super) async fn save_email_count(&mut self, count: EmailCount) -> Result<(), Failure> {
-        // `default` has no limit, and stores no record of its own.
-        if !self.project.id.is_default() {
+        if self.project.settings().counts_emails() {
             let change = Change::PutEmailCount(self.project.id, count);
             self.commit(vec![change]).await?;
             self.directory.write().set_emails(count);

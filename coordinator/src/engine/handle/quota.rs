@@ -26,7 +26,7 @@ impl Handle {
         };
         Usage {
             resources: Resource::ALL.map(quota).into(),
-            emails: (!project.id.is_default()).then(|| Quota {
+            emails: project.counts_emails().then(|| Quota {
                 used: directory.emails().today(now),
                 limit: limits.mails,
             }),

@@ -352,11 +352,33 @@ fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
     let is_dead =
         |it: &Value| it["result"] == "dead" && it["detail"].as_str().unwrap().contains(LIMIT);
     assert!(deliveries.iter().any(is_dead), "{deliveries:#?}");
-    assert_eq!(smtp.messages().len(), 2);
+
+    // Only the first blocked notification causes a notice, which is not counted.
+    background::get(job["ping_url"].as_str().unwrap()).unwrap();
+    wait::until_a_command_says("the resolution is blocked", SOON, || {
+        let deliveries = acme.cli.rows(&words("channel deliveries one"));
+        deliveries
+            .iter()
+            .any(|it| is_dead(it) && it["event"] == "incident.resolved")
+    });
+    let mut messages = smtp.messages();
+    messages.retain(|mail| mail.to.contains(&"a@example.com".to_owned()));
+    assert_eq!(messages.len(), 3);
+    assert!(messages[2].subject.contains("limit reached"));
+    assert!(messages[2].text.as_ref().unwrap().contains(LIMIT));
     assert_eq!(acme.used("emails_today"), 3);
 
-    // The operator's own project has no limit.
+    // `default` has no limit until one is set.
     acme.operator
         .ok(&words("channel add one --email a@example.com"));
+    acme.operator.ok(&words("channel test one"));
+    acme.operator
+        .ok(&words("project set default --max-mails 1"));
+    acme.operator.ok(&words("channel test one"));
+    acme.up.start_again(&options);
+    let error = acme.operator.run(&words("channel test one")).err;
+    assert!(error.contains("limit of 1 email per day"), "{error}");
+    acme.operator
+        .ok(&["project", "set", "default", "--max-mails", ""]);
     acme.operator.ok(&words("channel test one"));
 }

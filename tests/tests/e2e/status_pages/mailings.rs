@@ -302,6 +302,8 @@ fn subscriber_emails_count_toward_the_quota_and_leave_a_fifth_for_alerts() {
     acme.post("News");
     let queue = acme.wait_for_error("has used 4 of its limit of 5 emails");
     assert_eq!(queue["pending"][0]["remaining"], 2);
+    let invite = ["member", "invite", "dev@example.com", "--role", "viewer"];
+    assert!(acme.cli.run(&invite).err.contains("reserved for alerts"));
     ok(&acme.cli, "channel add ops --email ops@example.com");
     ok(&acme.cli, "channel test ops");
     assert_eq!(acme.smtp.messages().len(), 5);
