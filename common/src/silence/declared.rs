@@ -133,6 +133,14 @@ impl Silence {
         !self.is_named() && matches!(self.schedule, Schedule::Once(_))
     }
 
+    /// Whether it is a one-time window that was ended, and would otherwise still apply.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn was_ended_early(&self, now: Time) -> bool {
+        self.ended_at.is_some()
+            && matches!(self.schedule, Schedule::Once(window) if now < window.ends_at)
+    }
+
     /// Whether both have the same type, texts, matchers and schedule.
     #[must_use]
     pub fn has_same_definition(&self, other: &Self) -> bool {

@@ -326,9 +326,13 @@ async fn remove(name: &str, client: &Client, format: Format) -> Result<u8, Failu
         true => "canceled",
         false => "ended",
     };
+    let future = match ended.schedule.as_str() {
+        "once" => "",
+        _ => "; all future occurrences are canceled",
+    };
     Ok(done(
         format,
-        &format!("{verb} {}", show::title(&ended)),
+        &format!("{verb} {}{future}", show::title(&ended)),
         &show::to_json(&ended),
     ))
 }

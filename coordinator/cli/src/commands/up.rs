@@ -41,6 +41,10 @@ mod demo;
 mod output_target;
 mod welcome;
 
+const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
+/// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
+const LAST_REGIONS: &str = "_regions";
+
 /// Run a coordinator and one agent per region in a single process
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
@@ -50,13 +54,13 @@ mod welcome;
 pub(crate) struct UpArgs {
     #[command(flatten)]
     flags: Flags,
-    /// Regions to run a local agent for (comma-separated)
+    /// Regions to run a local agent for (comma-separated) [default: those of the previous start, or
+    /// us-east,eu-west,ap-southeast]
     #[arg(
         long,
         value_name = "A,B,C",
         env = "VIGILMON_REGIONS",
-        value_delimiter = ',',
-        default_value = "us-east,eu-west,ap-southeast"
+        value_delimiter = ','
     )]
     regions: Vec<String>,
     /// Reference targets to test when a target does not respond (comma-separated). If none of them
@@ -104,7 +108,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let checked = checked.map_err(|found| problems.extend(found));
     let given = all_over("--references", &args.references, Vec::new());
     let references = references::read(&given, &mut problems);
-    let (options, logging, storage) = match checked {
+    let (mut options, logging, storage) = match checked {
         Ok(checked) if problems.is_empty() => checked,
         _ => {
             output::problems(&problems);
@@ -132,6 +136,9 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
             return Ok(failure.code);
         }
     };
+    if args.regions.is_empty() {
+        options.regions = default_regions(&read_agents_file(&options.data.join(AGENTS_FILE))?);
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
@@ -285,6 +292,30 @@ async fn start_agents(
     Ok(agents)
 }
 
+fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    match fs::read_to_string(path) {
+        Ok(text) => toml::from_str(&text).with_context(|| {
+            format!(
+                "{} is corrupt; remove it to generate new agent tokens",
+                path.display()
+            )
+        }),
+        Err(_) => Ok(BTreeMap::new()),
+    }
+}
+
+/// The regions to run without `--regions`.
+fn default_regions(saved: &BTreeMap<String, String>) -> Vec<Region> {
+    let has_defaults = DEFAULT_REGIONS.iter().all(|id| saved.contains_key(*id));
+    let ids: Vec<&str> = match saved.get(LAST_REGIONS) {
+        Some(ids) => ids.split(',').collect(),
+        None if saved.is_empty() || has_defaults => DEFAULT_REGIONS.into(),
+        // Older versions saved only a token for each region that they ever ran.
+        None => saved.keys().map(String::as_str).collect(),
+    };
+    ids.into_iter().flat_map(Region::parse).collect()
+}
+
 /// The tokens of the agents here: kept, so that they stay the same agents over restarts; made
 /// where one is missing or was revoked.
 async fn tokens(
@@ -293,16 +324,10 @@ async fn tokens(
     engine: &Handle,
 ) -> anyhow::Result<BTreeMap<String, String>> {
     let path = data.join(AGENTS_FILE);
-    let kept: BTreeMap<String, String> = match fs::read_to_string(&path) {
-        Ok(text) => toml::from_str(&text).with_context(|| {
-            format!(
-                "{} is corrupt; remove it to generate new agent tokens",
-                path.display()
-            )
-        })?,
-        Err(_) => BTreeMap::new(),
-    };
+    let kept = read_agents_file(&path)?;
     let mut tokens = kept.clone();
+    let ids: Vec<&str> = regions.iter().map(Region::as_str).collect();
+    tokens.insert(LAST_REGIONS.to_owned(), ids.join(","));
     for region in regions {
         let known = tokens
             .get(region.as_str())

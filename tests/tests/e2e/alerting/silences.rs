@@ -1,9 +1,12 @@
 //! Messages wait in a silence: none is lost, none comes twice, and operators learn why one did not come.
 
 use std::fs;
+use std::time::SystemTime;
 
 use serde_json::Value;
+use vigilmon_common::time::Time;
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use crate::heartbeats::{Ward, ping};
@@ -24,6 +27,35 @@ fn deliveries_say(scene: &Scene, text: &str) {
             .to_string()
             .contains(text)
     });
+}
+
+#[test]
+fn a_restart_keeps_the_regions_and_does_not_recreate_an_ended_window() {
+    let mut up = Up::start(&Options::new().args(&["--regions", "home"]));
+    let (cli, path) = (up.cli(), up.folder().join("windows.yaml"));
+    let file = path.to_str().unwrap();
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
+    let start = (Time::EPOCH + now).to_string()[..16].replace('T', " ");
+    let apply = |length: &str| {
+        let once = format!("{{name: once, at: '{start}', for: {length}}}");
+        let daily = "{name: daily, at: '03:00', every: daily, for: 1h}";
+        fs::write(file, format!("maintenance: [{once}, {daily}]")).unwrap();
+        cli.ok(&["apply", "-f", file]);
+    };
+    apply("1h");
+    assert!(!cli.ok(&words("maintenance remove once")).contains("future"));
+    let removed = cli.ok(&words("maintenance remove daily"));
+    assert!(removed.contains("all future occurrences"), "{removed}");
+
+    up.stop();
+    up.start_again(&Options::new().args(&["-f", file]));
+    assert_eq!(cli.rows(&words("region list")).len(), 1);
+    assert_eq!(cli.rows(&words("agent list"))[0]["state"], "connected");
+    let windows = cli.rows(&words("maintenance list"));
+    assert_eq!(windows.len(), 1);
+    assert_eq!(windows[0]["name"], "daily");
+    apply("2h");
+    assert_eq!(cli.rows(&words("maintenance list")).len(), 2);
 }
 
 #[test]

@@ -21,13 +21,15 @@ impl Planner<'_> {
             keep_announcement(silence, wanted, &stored);
         }
         // Compared as `export` writes them: without references to removed objects.
-        let exported = stored.iter().map(|&one| Silence {
+        let export = |one: &Silence| Silence {
             monitors: self.without_stale(&one.monitors, watched),
             channels: existing(&one.channels, |id| on.channels.contains_key(id))
                 .unwrap_or_else(|| one.channels.clone()),
             ..one.clone()
-        });
-        let exported: Vec<Silence> = exported.collect();
+        };
+        let exported: Vec<Silence> = stored.iter().copied().map(export).collect();
+        let ended = on.silences.iter().filter(|one| one.was_ended_early(now));
+        let ended: Vec<Silence> = ended.map(export).collect();
         let pairs = pair_with_stored(
             &declared.iter().map(|(_, one)| one).collect::<Vec<_>>(),
             &exported,
@@ -38,15 +40,16 @@ impl Planner<'_> {
             let pair = pair.filter(|_| !has_ended || silence.is_named());
             let former = pair.map(|index| stored[index]);
             let saved = match former {
-                None if has_ended => {
+                None if has_ended || ended.iter().any(|one| defines(&silence, one, wanted)) => {
                     let name = if silence.is_named() {
                         format!("{} {}", silence.kind(), silence.name())
                     } else {
                         at
                     };
-                    self.out
-                        .notes
-                        .push(format!("{name} is in the past and has no effect"));
+                    self.out.notes.push(match has_ended {
+                        true => format!("{name} is in the past and has no effect"),
+                        false => format!("{name} was ended early; change it to start it again"),
+                    });
                     None
                 }
                 Some(former) if has_ended => Some(Silence {
@@ -121,6 +124,16 @@ impl Planner<'_> {
             "remove some; one silence can cover several monitors or a label",
         );
     }
+}
+
+/// Whether an entry is the unchanged definition of a stored silence.
+fn defines(entry: &Silence, stored: &Silence, wanted: &Wanted) -> bool {
+    if entry.schedule != stored.schedule || (entry.is_named() && entry.name() != stored.name()) {
+        return false;
+    }
+    let mut entry = entry.clone();
+    keep_announcement(&mut entry, wanted, &[stored]);
+    entry.has_same_definition(stored)
 }
 
 /// Keeps the stored announcement of a window whose entry has none, as entries from older clients do.
