@@ -1,5 +1,7 @@
 //! Receivers of mail as people paste them. Mails are made and sent by the coordinator.
 
+use super::channel::{Channel, ChannelKind};
+use crate::account::Email;
 use crate::heartbeat::is_pasted;
 
 /// Mail addresses out of texts that hold one or several, between `,` or `;`, each perhaps with a name
@@ -16,6 +18,29 @@ pub fn addresses(texts: &[String]) -> Vec<String> {
     });
     let addresses = parts.map(address).filter(|address| !address.is_empty());
     addresses.map(str::to_owned).collect()
+}
+
+/// How the removal of a member affects a channel of an untrusted project, if it does.
+#[doc(hidden)]
+#[must_use]
+pub fn removal_warning(
+    channel: &Channel,
+    removed: &Email,
+    is_member: impl Fn(&Email) -> bool,
+) -> Option<String> {
+    let ChannelKind::Email { to } = &channel.kind else {
+        return None;
+    };
+    let recipients = || to.iter().filter_map(|it| Email::parse(it).ok());
+    recipients().find(|it| it == removed)?;
+    let effect = match recipients().any(|it| it != *removed && is_member(&it)) {
+        true => "skips that recipient",
+        false => "cannot deliver notifications",
+    };
+    Some(format!(
+        "channel `{}` lists {removed} and {effect}",
+        channel.name
+    ))
 }
 
 fn address(text: &str) -> &str {

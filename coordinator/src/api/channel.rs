@@ -85,7 +85,8 @@ pub(crate) async fn delete(
 }
 
 fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
-    channel_to_wire(channel, ctx.project(), &|id| ctx.channel_name(id))
+    let channel = ctx.effective_channel(channel.clone());
+    channel_to_wire(&channel, ctx.project(), &|id| ctx.channel_name(id))
 }
 
 /// Finds a channel by ID or name.

@@ -21,7 +21,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
     let (now, stores, surroundings) = (ctx.now(), ctx.stores(), ctx.surroundings());
     // A store failure is reported below.
     let outbox = stores.state.rows().await.unwrap_or_default();
-    let (configuration, routing) = (ctx.configuration(), ctx.routing());
+    let (configuration, routing) = (ctx.configuration(), ctx.effective_routing());
     let others = ctx.other_projects();
     let mut findings = Vec::new();
     let monitors = {
@@ -31,7 +31,7 @@ pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::Di
         findings.extend(fleet::capacity(&directory));
         findings.extend(fleet::agent_tokens(&directory, now));
         findings.extend(fleet::duplicates(&directory, now));
-        findings.extend(alerting::channels(&directory, &outbox));
+        findings.extend(alerting::channels(&routing, &outbox));
         findings.extend(alerting::links(&directory, ctx.public_url()));
         findings.extend(alerting::status_pages(&directory));
         findings.extend(alerting::routes(&directory));

@@ -70,8 +70,9 @@ pub(crate) async fn delete(
     request: v1::DeleteMemberRequest,
 ) -> Result<v1::DeleteMemberResponse> {
     let email = email(&request.email)?;
+    let warnings = ctx.removal_warnings(&email);
     ctx.remove_member(email, ctx.is_operator()).await?;
-    Ok(v1::DeleteMemberResponse {})
+    Ok(v1::DeleteMemberResponse { warnings })
 }
 
 /// Parses the `email` field of a request.

@@ -88,7 +88,7 @@ pub(crate) async fn explain(
     ctx: &Viewer,
     request: v1::ExplainRequest,
 ) -> Result<v1::ExplainResponse> {
-    let routing = ctx.routing();
+    let routing = ctx.effective_routing();
     let (name, explanations, warnings) = explanations(ctx, &request.monitor, &routing)?;
     let holds = Holds::of(ctx, &request.monitor);
     let with_holds = |one: &Explanation| {

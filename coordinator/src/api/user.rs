@@ -36,8 +36,10 @@ pub(crate) async fn delete(
     ctx: &Operator,
     request: v1::DeleteUserRequest,
 ) -> Result<v1::DeleteUserResponse> {
-    ctx.remove_account(email(&request.email)?).await?;
-    Ok(v1::DeleteUserResponse {})
+    let email = email(&request.email)?;
+    let warnings = ctx.account_removal_warnings(&email);
+    ctx.remove_account(email).await?;
+    Ok(v1::DeleteUserResponse { warnings })
 }
 
 fn to_wire(ctx: &Operator, account: &Account) -> v1::User {

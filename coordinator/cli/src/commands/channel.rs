@@ -235,7 +235,7 @@ fn print_saved(verb: &str, channel: &v1::Channel, generated_secret: &str, format
     }
 }
 
-pub(super) async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
+async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
     pages::all(async |page_token| {
         let request = v1::ListChannelsRequest {
             project: client.project.clone(),

@@ -90,10 +90,9 @@ async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Re
                 project: client.project.clone(),
                 email: email.clone(),
             };
-            client.members().delete_member(request).await?;
+            let response = client.members().delete_member(request).await?;
             let code = removed(email, format);
-            // The member is already removed, so a failure here must not fail the command.
-            let _ = warn_of_channels(email, client).await;
+            warn_of_channels(&response.into_inner().warnings);
             Ok(code)
         }
     }
@@ -122,41 +121,16 @@ async fn invite(args: &RoleArgs, client: &Client, format: Format) -> Result<u8, 
 }
 
 /// Warns about each channel that lists a removed member, whom an untrusted project cannot email.
-async fn warn_of_channels(email: &str, client: &Client) -> Result<(), Failure> {
-    let Ok(email) = Email::parse(email) else {
-        return Ok(());
-    };
-    if super::project::current(client).await?.trusted {
-        return Ok(());
+pub(super) fn warn_of_channels(warnings: &[String]) {
+    for warning in warnings {
+        output::note(&format!("warning: {warning}"));
     }
-    let mut members = all(client).await?;
-    members.retain(|member| member.state() == v1::MemberState::Active);
-    let is_member = |to: &Email| members.iter().any(|member| member.email == to.as_str());
-    let mut is_listed = false;
-    for channel in super::channel::all(client).await? {
-        let Some(v1::channel::Kind::Email(v1::EmailChannel { to })) = &channel.kind else {
-            continue;
-        };
-        let recipients: Vec<Email> = to.iter().filter_map(|it| Email::parse(it).ok()).collect();
-        if recipients.contains(&email) {
-            is_listed = true;
-            let effect = match recipients.iter().any(is_member) {
-                true => "skips that recipient",
-                false => "cannot deliver notifications",
-            };
-            let name = &channel.name;
-            output::note(&format!(
-                "warning: channel `{name}` lists {email} and {effect}"
-            ));
-        }
-    }
-    if is_listed {
+    if !warnings.is_empty() {
         output::note(
             "hint: an untrusted project can email only its members; change the recipients in the \
              dashboard or with `vigilmon apply`",
         );
     }
-    Ok(())
 }
 
 async fn all(client: &Client) -> Result<Vec<v1::Member>, Failure> {

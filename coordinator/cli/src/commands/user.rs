@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use super::done;
-use super::member::{Address, removed};
+use super::member::{Address, removed, warn_of_channels};
 use super::token::role;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
@@ -54,8 +54,10 @@ async fn execute(command: &UserCommand, client: &Client, format: Format) -> Resu
             let request = v1::DeleteUserRequest {
                 email: email.clone(),
             };
-            client.users().delete_user(request).await?;
-            Ok(removed(email, format))
+            let response = client.users().delete_user(request).await?;
+            let code = removed(email, format);
+            warn_of_channels(&response.into_inner().warnings);
+            Ok(code)
         }
     }
 }

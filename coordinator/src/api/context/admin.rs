@@ -51,6 +51,7 @@ impl Admin {
 
     delegate! {
         pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
+        pub(crate) fn removal_warnings(email: &Email) -> Vec<String>;
     }
 
     commands! {
@@ -92,6 +93,7 @@ impl Operator {
         pub(in crate::api) fn other_projects() -> Vec<ProjectSummary>;
         pub(in crate::api) fn accounts_after(address: &str, limit: usize) -> Vec<Arc<Account>>;
         pub(in crate::api) fn memberships(email: &Email) -> Vec<(Arc<Project>, MemberRole)>;
+        pub(in crate::api) fn account_removal_warnings(email: &Email) -> Vec<String>;
     }
 
     commands! {

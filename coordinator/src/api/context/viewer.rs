@@ -64,6 +64,8 @@ impl Viewer {
         pub(crate) fn status_page(reference: &str) -> Result<Arc<PublicPage>, CommandError>;
         pub(crate) fn incidents(only_open: bool) -> Vec<Arc<Incident>>;
         pub(crate) fn routing() -> Arc<Routing>;
+        pub(crate) fn effective_routing() -> Routing;
+        pub(crate) fn effective_channel(channel: Channel) -> Channel;
         pub(crate) fn statuses() -> &MonitorStatuses;
         pub(crate) fn readings() -> &MonitorReadings;
         pub(crate) fn heartbeat_statuses() -> &HeartbeatStatuses;

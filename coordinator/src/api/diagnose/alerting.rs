@@ -19,8 +19,8 @@ use crate::engine::{Configuration, Directory};
 /// The most unrouted monitors that get their own finding. The rest are counted.
 const UNHEARD_MAX: usize = 10;
 
-pub(super) fn channels(directory: &Directory, outbox: &[Row]) -> Vec<Finding> {
-    let all = directory.channels();
+pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
+    let all = &routing.channels;
     if all.is_empty() {
         let remedy = "add one with `vigilmon channel add`";
         let text = "there are no channels, so no notifications are sent".to_owned();

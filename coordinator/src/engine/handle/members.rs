@@ -6,6 +6,9 @@ use vigilmon_common::account::{
     Account, AccountError, Accounts, Email, Member, MemberRole, Update,
 };
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::email::removal_warning;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::time::Time;
 
 use super::Handle;
@@ -20,6 +23,50 @@ impl Handle {
     #[must_use]
     pub fn is_member(&self, address: &str) -> bool {
         Email::parse(address).is_ok_and(|email| self.member_role(&email).is_some())
+    }
+
+    /// The channel for display: disabled while the project may email none of its recipients. That is
+    /// not stored, so it ends when a recipient joins.
+    pub(crate) fn effective_channel(&self, mut channel: Channel) -> Channel {
+        if let ChannelKind::Email { to } = &channel.kind
+            && !self.project.settings().trusted
+            && !to.iter().any(|address| self.is_member(address))
+        {
+            channel.disabled = Some("no recipient is a member of the project".to_owned());
+        }
+        channel
+    }
+
+    /// The routing for display, with [`Self::effective_channel`] applied.
+    pub(crate) fn effective_routing(&self) -> Routing {
+        let mut routing = Routing::clone(&self.project.routing());
+        let channels = routing.channels.into_iter();
+        routing.channels = channels
+            .map(|(id, it)| (id, self.effective_channel(it)))
+            .collect();
+        routing
+    }
+
+    /// A warning for each channel that cannot email the address once it is not a member.
+    pub(crate) fn removal_warnings(&self, email: &Email) -> Vec<String> {
+        if self.project.settings().trusted {
+            return Vec::new();
+        }
+        let routing = self.project.routing();
+        let warning =
+            |channel| removal_warning(channel, email, |to| self.member_role(to).is_some());
+        routing.channels.values().filter_map(warning).collect()
+    }
+
+    /// Like [`Self::removal_warnings`], for all projects of an account.
+    pub(crate) fn account_removal_warnings(&self, email: &Email) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (project, _) in self.memberships(email) {
+            for warning in self.in_project_of(project.id).removal_warnings(email) {
+                warnings.push(format!("in project `{}`, {warning}", project.name));
+            }
+        }
+        warnings
     }
 
     /// The role of an active member of this project.

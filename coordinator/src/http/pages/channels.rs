@@ -61,9 +61,10 @@ struct ChannelsPage {
 pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
     let incidents = SystemIncidents::open(&ctx);
+    let routing = ctx.effective_routing();
     let rows = {
         let directory = ctx.resources();
-        let mut channels: Vec<&Channel> = directory.channels().values().collect();
+        let mut channels: Vec<&Channel> = routing.channels.values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         let rows = channels
             .into_iter()

@@ -82,7 +82,7 @@ pub(super) async fn page(
     Query(asked): Query<Asked>,
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
-    let routing = ctx.routing();
+    let routing = ctx.effective_routing();
     let (of, explained) = match asked.of.trim() {
         "" => (String::new(), None),
         of => match api::route::explanations(&ctx, of, &routing) {

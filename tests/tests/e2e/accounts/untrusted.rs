@@ -229,6 +229,38 @@ fn channels_reach_only_public_addresses_and_members() {
 }
 
 #[test]
+fn every_removal_of_a_member_warns_of_its_channels_and_marks_them() {
+    const WARNING: &str = "lists dev@example.com and cannot deliver";
+    const MARK: &str = "no recipient is a member";
+    let mail = MailServer::start();
+    let acme = Tenant::start(&Options::coordinator().smtp(&mail));
+    let (cli, browser) = (acme.up.cli(), Visitor::operator(&acme.up));
+    let join = || {
+        let invite = "--project acme member invite dev@example.com --role viewer";
+        Visitor::join(&acme.up, cli.json(&words(invite))["url"].as_str().unwrap())
+    };
+    join();
+    acme.ok("channel add oncall --email dev@example.com");
+    acme.ok("heartbeat add job --every 1h");
+    let warned = cli.run(&words("user remove dev@example.com")).err;
+    assert!(warned.contains(&format!("`acme`, channel `oncall` {WARNING}")));
+    for line in ["channel list", "route explain job"] {
+        assert!(acme.cli.json(&words(line)).to_string().contains(MARK));
+    }
+    let at = |page: &str| format!("/projects/acme/{page}");
+    browser.get(&at("alerts/channels")).shows(MARK);
+    browser.get(&at("alerts/channels/oncall")).shows(MARK);
+
+    join();
+    assert!(acme.run("channel list").out.contains("enabled"));
+    browser.get(&at("settings/members")).shows(WARNING);
+    let form = [("email", "dev@example.com")];
+    browser
+        .post(&at("settings/members/remove"), &form)
+        .shows(WARNING);
+}
+
+#[test]
 fn only_an_operator_sets_the_custom_domain_of_a_status_page() {
     const DENIED: &str = "only an operator";
     let acme = Tenant::start(&Options::coordinator());

@@ -86,7 +86,7 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
     };
     print_saved("saved", &channel, generated, format);
     notes.print();
-    if was_disabled {
+    if was_disabled && channel.disabled.is_empty() {
         output::note(&format!("note: {} is enabled again", channel.name));
     }
     for warning in warnings {

@@ -51,7 +51,7 @@ pub(crate) async fn page(
     Path(reference): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
-    let channel = api::channel::find(&ctx, &reference)?;
+    let channel = ctx.effective_channel(api::channel::find(&ctx, &reference)?);
     let deliveries = deliveries(&ctx, &channel).await?;
     let incidents = SystemIncidents::open(&ctx);
     let directory = ctx.resources();

@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use axum::{Extension, Form};
 use serde::Deserialize;
+use vigilmon_common::account::Email;
 use vigilmon_proto::v1;
 
 use super::{FormErrors, HERE, parse_role, role_name};
@@ -31,6 +32,8 @@ struct Row {
     role: &'static str,
     is_invited: bool,
     is_self: bool,
+    /// How a removal would affect channels.
+    warnings: Vec<String>,
 }
 
 #[derive(Template)]
@@ -43,6 +46,8 @@ struct MembersPage {
     errors: FormErrors,
     /// Why a role change or a removal was rejected.
     rejection: Option<String>,
+    /// How the removal in this request affected channels.
+    warnings: Vec<String>,
     /// The invitation that this request created.
     invitation: Option<v1::Invitation>,
 }
@@ -56,6 +61,9 @@ impl MembersPage {
             role: role_name(member.role()),
             is_invited: member.state() == v1::MemberState::Invited,
             is_self: is_self(ctx, &member.email),
+            warnings: Email::parse(&member.email)
+                .map(|email| ctx.removal_warnings(&email))
+                .unwrap_or_default(),
             email: member.email,
         };
         Ok(Self {
@@ -65,6 +73,7 @@ impl MembersPage {
             input: Input::default(),
             errors: FormErrors::none(),
             rejection: None,
+            warnings: Vec::new(),
             invitation: None,
         })
     }
@@ -132,8 +141,14 @@ pub(crate) async fn remove(
 ) -> PageResult {
     let leaves = is_self(&ctx, &input.email);
     let request = request!(DeleteMemberRequest { email: input.email });
-    if let Err(error) = api::member::delete(&ctx, request).await {
-        return rejected(&pages, &ctx, &wanted, error).await;
+    let warnings = match api::member::delete(&ctx, request).await {
+        Ok(removed) => removed.warnings,
+        Err(error) => return rejected(&pages, &ctx, &wanted, error).await,
+    };
+    if !leaves && !warnings.is_empty() {
+        let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
+        page.warnings = warnings;
+        return Ok(wanted.answer(&page.frame, &page, &page.as_main()));
     }
     Ok(match leaves {
         true => (Extension(LeavesProject), see_other("/")).into_response(),
