@@ -52,6 +52,7 @@ const REGRESSIONS: &[u64] = &[
     1_003_904, // an escalation step waited for the warm-up, although its incident was newer
     1_007_905, // the oracle ignored a clock that was set forward during a grace period
     1_007_991, // the oracle applied a window to a ping that was missed just before it
+    705_765,   // a `down_after` below the timeout promised too early an alert
 ];
 /// What the default seeds must reach, or the oracles would judge nothing.
 const HOURS_MIN: f64 = 1000.0;
