@@ -454,8 +454,11 @@ impl Trouble {
             true => format!("{code} {cause}"),
             false => format!("the SMTP server returned {code} {cause}"),
         };
-        // As a word: `heloise@example.com` may be refused too.
-        let mut words = cause.split(|c: char| !c.is_ascii_alphanumeric());
+        // An address such as `helo@example.com` may be rejected too.
+        let mut words = cause
+            .split(' ')
+            .filter(|word| !word.trim_end_matches('.').contains(['@', '.']))
+            .flat_map(|word| word.split(|c: char| !c.is_ascii_alphanumeric()));
         let of_hello = words
             .any(|word| word.eq_ignore_ascii_case("helo") || word.eq_ignore_ascii_case("ehlo"));
         match code.as_str() {

@@ -257,7 +257,7 @@ fn restore_history(mut table: Table, mut reader: Reader, to: &dyn Tables) -> Res
 }
 
 impl Backup {
-    /// Creates the stores in an empty directory; `keys` are files that belong beside it.
+    /// Creates the stores in an empty directory; `keys` are files that are copied into it.
     ///
     /// # Errors
     /// The folder is not empty or cannot be written.

@@ -50,6 +50,15 @@ pub(super) fn find(history: &Path) -> Result<Vec<Broken>, Cause> {
 }
 
 impl Broken {
+    /// The directory in which a repair can delete files.
+    pub(super) fn at_risk(&self) -> &Path {
+        let all = self
+            .directory
+            .parent()
+            .filter(|_| self.directory.ends_with(CATALOG));
+        all.unwrap_or(&self.directory)
+    }
+
     /// Selects the newest manifest whose files are complete, or else empties the keyspace. fjall
     /// then adds the entries that are still in its journal. Returns whether it was emptied.
     pub(super) fn repair(&self) -> Result<bool, Cause> {

@@ -220,10 +220,13 @@ pub(crate) async fn recover(
 
 fn repair_history(at: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
     let mut repaired = Vec::new();
-    for broken in keyspace_repair::find(at)? {
-        let name = broken.directory.file_name().unwrap_or_default();
-        copy_files(&broken.directory, &originals.join("keyspaces").join(name))?;
-        sync_files(originals)?;
+    let found = keyspace_repair::find(at)?;
+    for directory in found.iter().map(keyspace_repair::Broken::at_risk) {
+        let name = directory.strip_prefix(at).map_err(Cause::new)?;
+        copy_files(directory, &originals.join(name))?;
+    }
+    sync_files(originals)?;
+    for broken in found {
         repaired.push((broken.repair()?, broken.directory));
     }
     let tables = FjallTables::open(at)?;

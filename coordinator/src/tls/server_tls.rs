@@ -119,9 +119,9 @@ impl Certificate {
         Arc::clone(&self.0)
     }
 
-    /// The earliest expiry in the chain.
+    /// The expiry of the certificate or its issuer. Clients may ignore the rest of the chain.
     pub(crate) fn not_after(&self) -> Option<Time> {
-        let expiries = self.0.cert.iter().filter_map(|der| {
+        let expiries = self.0.cert.iter().take(2).filter_map(|der| {
             let (_, parsed) = x509_parser::parse_x509_certificate(der).ok()?;
             Some(Time::from_secs(parsed.validity().not_after.timestamp()))
         });

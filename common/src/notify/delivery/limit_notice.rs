@@ -43,7 +43,7 @@ pub fn message(blocked: Message, reason: &str, now: Time) -> Message {
     ];
     Message {
         marker: Marker::Yellow,
-        title: "Daily email limit reached: alert emails stop until 00:00 UTC".to_owned(),
+        title: "Daily email limit reached: alerts may not be sent until 00:00 UTC".to_owned(),
         facts: facts.map(|(label, value)| Fact { label, value }).into(),
         ..blocked
     }

@@ -51,9 +51,16 @@ impl Cause {
             | (Stage::Recipient, Some((2, 1 | 2))) => Self::Email,
             (Stage::Data, Some((2, 1 | 2))) => Self::Unknown,
             _ if has(EMAIL) => Self::Email,
+            (Stage::Recipient, _) if has("recipient") && !has("you") && has(SENDER) => {
+                Self::Unknown
+            }
             _ if has(SENDER) => Self::Sender,
-            (Stage::Data, _) if has(CONTENT) => Self::Email,
-            (Stage::Data, _) if has(LIMIT) && !has("mailbox|over quota") => Self::Sender,
+            (Stage::Data, _) if has(CONTENT) && !has("account|sender") => Self::Email,
+            (Stage::Data, _)
+                if (has(LIMIT) || has("account suspended")) && !has("mailbox|over quota") =>
+            {
+                Self::Sender
+            }
             (Stage::Data, _) | (Stage::Recipient, Some((3 | 7, _))) => Self::Unknown,
             (Stage::Recipient, _) if has(LIMIT) || has(POLICY) => Self::Unknown,
             (Stage::Recipient, _) => Self::Email,
@@ -127,6 +134,11 @@ mod tests {
             "User over quota",
         ];
         assert_causes(&replies, [Cause::Unknown; 2]);
-        assert_causes(&["Quota exceeded"], [Cause::Unknown, Cause::Sender]);
+        let replies = [
+            "Quota exceeded",
+            "5.7.1 Account suspended due to spam",
+            "4.7.1 Recipient address rejected: rate limit",
+        ];
+        assert_causes(&replies, [Cause::Unknown, Cause::Sender]);
     }
 }
