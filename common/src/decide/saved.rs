@@ -38,6 +38,15 @@ impl MonitorState {
             self.forget_votes();
             self.votes_reset_at = Some(now);
         }
+        // New regions have yet to vote.
+        if !self
+            .regions
+            .iter()
+            .map(|it| &it.name)
+            .eq(&monitor.spec.regions)
+        {
+            self.votes_reset_at = Some(now);
+        }
         if resumed {
             self.activity = Activity::Active;
         }

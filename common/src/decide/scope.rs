@@ -178,7 +178,7 @@ impl MonitorState {
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
         let quorum = self.rules.quorum;
         let heard = quorum.is_heard(self.count.heard());
-        let end_waits = self.durable.flapping.held_since.is_some();
+        let end_waits = self.held_until().is_some_and(|until| now < until);
         if end_waits || !heard || !quorum.is_refuted(self.count.live_up) {
             self.refuted_since = None;
             return false;

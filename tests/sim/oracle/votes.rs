@@ -245,7 +245,11 @@ impl Votes<'_> {
         let first = run.iter().map(|check| check.started).min()?;
         let failures = usize::from(self.spec.failures.get());
         // Where it takes several successes to vote Up, an older Down vote may stand.
-        let may_stand = self.spec.successes.get() > 1;
+        // An agent that joined during an incident has inherited its region's.
+        let inherited = last_up.is_none()
+            && failures > 1
+            && self.monitor.turns.iter().filter(|&&at| at <= first).count() % 2 == 1;
+        let may_stand = self.spec.successes.get() > 1 || inherited;
         if Some(newest.dated) < last_up || (run.len() < failures && !may_stand) {
             return None;
         }

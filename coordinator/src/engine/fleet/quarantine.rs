@@ -114,9 +114,11 @@ impl Fleet {
             regions.entry(region).or_default().monitors = count.max(1);
         }
         let directory = owner.directory.read();
-        // An agent without monitors cannot detect that it is blind.
+        // An agent that runs no checks cannot detect that it is blind.
         let agents = directory.agents().values();
-        for agent in agents.filter(|agent| agent.session.is_some() && agent.monitors > 0) {
+        for agent in
+            agents.filter(|agent| agent.session.is_some() && agent.monitors > agent.rejected.len())
+        {
             if let Some(seen) = regions.get_mut(&agent.record.region) {
                 let faults = agent.health.as_ref().map_or(&[][..], |it| &it.faults);
                 let sight = Sight::of(faults, now.since(agent.since));
