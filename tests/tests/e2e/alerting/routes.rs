@@ -234,6 +234,7 @@ regional incidents of site (warning)
         "by": [{ "route": "critical", "step": 1 }],
         "event": [],
         "disabled": null,
+        "held": null,
     });
     assert_eq!(explained["scopes"][0]["heard"][1], later);
 }
