@@ -80,7 +80,7 @@ impl Gaps {
             (
                 "no route sends alerts to",
                 &self.channels,
-                "add a route, or remove what is unused",
+                "add each channel to a route, or delete it",
             ),
             (
                 "no channel receives slow response warnings for",

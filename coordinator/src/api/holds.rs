@@ -24,6 +24,7 @@ pub(super) struct Holds {
     labels: BTreeMap<String, String>,
     pub(super) dependencies: Dependencies,
     checks: Checks,
+    is_paused: bool,
     routing: Arc<Routing>,
     now: Time,
 }
@@ -50,6 +51,7 @@ impl Holds {
             name: watched.name.clone(),
             labels: watched.labels.clone(),
             dependencies,
+            is_paused: watched.paused,
             checks: match open.and_then(|it| it.up_since()) {
                 Some(_) => Checks::Passing,
                 None => Checks::Failing,
@@ -61,6 +63,9 @@ impl Holds {
 
     /// Why one channel of an explanation is held.
     pub(super) fn reason(&self, of: &Explanation, heard: &Heard) -> Option<String> {
+        if self.is_paused {
+            return Some(format!("not sent while {} is paused", self.name));
+        }
         let case = Case::outage(&self.name, &self.labels, of.severity);
         let to = (
             heard.channel,
