@@ -310,6 +310,7 @@ impl Record {
                 "the end of a flapping incident waits for the hold",
             );
         }
+        let is_notified = transition.by.is_none() && !self.may_be_in_maintenance(sim, number);
         let monitor = &mut self.monitors[number];
         if transition.kind == Flapping {
             sim.count("flapping monitors");
@@ -322,9 +323,7 @@ impl Record {
             );
         }
         monitor.told_at.retain(|&at| now < at + HOUR);
-        monitor
-            .told_at
-            .extend(transition.by.is_none().then_some(now));
+        monitor.told_at.extend(is_notified.then_some(now));
         require(
             monitor.told_at.len() <= 12 || hold < secs(1200),
             "a monitor causes 12 messages an hour at most",
