@@ -205,7 +205,7 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let failure = match act(command, client, format).await {
+    let failure = match Box::pin(act(command, client, format)).await {
         Err(failure) if failure.code == exit::NOT_FOUND => failure,
         done => return done,
     };

@@ -12,11 +12,13 @@ use vigilmon_common::time::Time;
 use crate::engine::context::EngineContext;
 use crate::engine::projects::ProjectState;
 
+type AncestorWithIncident = (Ancestor, Option<Arc<Incident>>);
+
 /// See the module.
 #[derive(Default)]
 pub(in crate::engine) struct Evaluation {
     /// Read once for all of their dependents. `None` for one that was just removed.
-    ancestors: HashMap<MonitorId, Option<(Ancestor, Option<Arc<Incident>>)>>,
+    ancestors: HashMap<MonitorId, Option<AncestorWithIncident>>,
     /// The last success of each failing monitor and heartbeat, as its owner has reported it.
     pub(in crate::engine) passed_at: HashMap<MonitorId, Option<Time>>,
     silence_ends: HashMap<ProjectId, Time>,
@@ -122,7 +124,7 @@ fn ancestor(
     project: &ProjectState,
     id: MonitorId,
     now: Time,
-) -> Option<(Ancestor, Option<Arc<Incident>>)> {
+) -> Option<AncestorWithIncident> {
     let (name, is_monitor) = {
         let directory = project.directory.read();
         let is_monitor = directory.monitor_by_id(id).is_some();
