@@ -75,6 +75,19 @@ impl Browser {
         self.ask("url", &json!({ "url": url }));
     }
 
+    /// Presses Back. Do not navigate with a script: ChromeDriver runs it again if the page is replaced
+    /// before it returns.
+    #[track_caller]
+    pub fn back(&self) {
+        self.ask("back", &json!({}));
+    }
+
+    /// Presses Forward.
+    #[track_caller]
+    pub fn forward(&self) {
+        self.ask("forward", &json!({}));
+    }
+
     /// What a script of one expression gives.
     #[track_caller]
     pub fn eval(&self, expression: &str) -> Value {

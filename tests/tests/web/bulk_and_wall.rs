@@ -122,7 +122,7 @@ fn keeps_the_selection_and_acts_on_it(up: &Up, browser: &Browser) {
         browser,
         "location.search.includes('group=team') && !location.search.includes('done')",
     );
-    browser.eval("history.back()");
+    browser.back();
     wait_for_text(browser, "h1", "Label 1 monitor");
     browser.press(".bulk .path a");
     wait_for(browser, "document.getElementById('monitors') !== null");

@@ -45,9 +45,9 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
     assert_eq!(browser.eval("location.search"), "?label=team%3Dweb");
     let view = "[location.search, document.getElementById('label-0').value, \
                 document.querySelectorAll('.monitors > li').length].join()";
-    browser.eval("history.back()");
+    browser.back();
     wait_for(&browser, &format!("{view} === ',,16'"));
-    browser.eval("history.forward()");
+    browser.forward();
     wait_for(
         &browser,
         &format!("{view} === '?label=team%3Dweb,team=web,6'"),
