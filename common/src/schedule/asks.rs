@@ -152,7 +152,13 @@ impl Scheduler {
         self.load.waiting += 1;
         let patience = state.ask.timeout.unwrap_or(subject.check.timeout);
         self.timers.push(state.due + patience, what);
-        self.concurrency.wait(permit, what, state.due);
+        // A region's first failure adds a vote, so it goes before a repeated one.
+        let entry = self.assigned.find_mut(subject.monitor);
+        let seniority = match entry.is_some_and(|entry| entry.failures > 0) {
+            true => state.due + subject.check.timeout,
+            false => state.due,
+        };
+        self.concurrency.wait(permit, what, seniority);
     }
 
     /// Starts an on-demand check whose permit is free.
@@ -181,6 +187,11 @@ impl Scheduler {
         state.stamp = stamp;
         state.due = now.monotonic;
         self.concurrency.take(permit);
+        if let Some(entry) = self.assigned.find_mut(subject.monitor)
+            && permit.class == Class::Confirmation
+        {
+            entry.last_started = now.monotonic;
+        }
         let ticket = Ticket {
             of: what,
             born: what.index,

@@ -47,7 +47,7 @@ pub(super) struct Entry {
     pub(super) running: u8,
     /// Consecutive checks that did not pass.
     pub(super) failures: u8,
-    /// The monotonic start time of the latest scheduled check.
+    /// The monotonic start time of the latest scheduled or confirmation check.
     pub(super) last_started: Duration,
 }
 

@@ -135,3 +135,20 @@ fn running_out_of_descriptors_reduces_the_capacity_for_a_minute() {
     world.pass(EVERY * 3);
     assert!(world.running.len() >= exhausted_at);
 }
+
+#[test]
+fn a_confirmation_that_adds_a_vote_goes_before_a_repeated_one() {
+    let daily = (0..3).map(|n| assignment(n, secs(86_400)));
+    let mut world = outage(2, daily);
+    for (nonce, n, wait) in [
+        (1, 0, HANG),
+        (2, 1, secs(5)),
+        (3, 0, millis(100)),
+        (4, 2, secs(5)),
+    ] {
+        world.on(request(nonce, Target::Assigned(id(n))));
+        world.pass(wait);
+    }
+    let order: Vec<_> = world.starts.iter().map(|start| start.monitor).collect();
+    assert_eq!(order, [id(0), id(1), id(2)]);
+}
