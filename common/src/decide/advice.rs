@@ -78,13 +78,10 @@ pub fn detection_bound(spec: &MonitorSpec, watching: usize) -> Duration {
         .domain()
         .map_or(Duration::ZERO, |_| rdap::FRESH_FOR);
     let first_check = cached + spec.interval * gaps as u32 / assigned as u32 + spec.timeout;
-    // The checks at the deadline cannot be requested before the confirmation checks have timed out.
-    let wait = match spec.down_after.is_zero() {
-        true => Duration::ZERO,
-        false => spec.down_after.max(spec.timeout),
-    };
-    let bound =
-        first_check + rules::round(spec.timeout, spec.failures.get().into()) + wait + TELLING;
+    let bound = first_check
+        + rules::round(spec.timeout, spec.failures.get().into())
+        + spec.down_after
+        + TELLING;
     Duration::from_secs(bound.as_secs() + u64::from(bound.subsec_nanos() > 0))
 }
 

@@ -177,6 +177,25 @@ impl MonitorState {
         )
     }
 
+    /// Requests the deadline checks together with the confirmation checks, if `down_after` will
+    /// elapse while those hang. `took` is the duration of the first failed check.
+    pub(super) fn anticipate_deadline(
+        &mut self,
+        took: Duration,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        let wait = self.rules.down_after;
+        // With several consecutive confirmation checks, the last one starts after such a deadline.
+        if wait.is_zero() || wait >= took.min(self.rules.timeout) || self.rules.failures > 1 {
+            return;
+        }
+        let nonce = self.next_nonce(now);
+        for voter in self.voters.iter().filter(|voter| voter.can_be_asked()) {
+            effects.push(check_now(voter.agent, nonce, 1, wait + rules::SPACING));
+        }
+    }
+
     /// Requests a check from each agent that has no live result from after the deadline.
     pub(super) fn request_deadline_checks(&mut self, now: Time, effects: &mut Vec<Effect>) {
         let is_due = self.next_deadline_checks().is_some_and(|at| at <= now);

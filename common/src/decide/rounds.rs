@@ -82,6 +82,7 @@ impl MonitorState {
                 }
             }
             self.second_look(voter, count, now, effects);
+            self.anticipate_deadline(now.since(started), now, effects);
             self.round = Some(Box::new(Round {
                 first_failed_at: started,
                 ends: now + rules::round(self.rules.timeout, count),
