@@ -53,10 +53,11 @@ const REGRESSIONS: &[u64] = &[
     1_007_905, // the oracle ignored a clock that was set forward during a grace period
     1_007_991, // the oracle applied a window to a ping that was missed just before it
     702_950,   // the oracle did not know that a new agent inherits a Down vote
-    705_765,   // a `down_after` below the timeout promised too early an alert
+    705_765,   // a `down_after` below the timeout delayed the alert by a timeout
     706_794,   // an agent that declined all monitors hid that its region was blind
     710_926,   // a flapping incident never ended after an edit and the loss of a region
     711_863,   // an edit of an ancestor's regions released its dependents
+    801_119,   // two short restarts used up the retries of a ping
 ];
 /// What the default seeds must reach, or the oracles would judge nothing.
 const HOURS_MIN: f64 = 1000.0;

@@ -38,9 +38,7 @@ impl HeartbeatState {
             return;
         };
         let counted_from = self.every().map_or(awaited.opens, |e| awaited.due - e);
-        let moved_max = MOVED_MAX.max((deadline - self.durable.moved).since(counted_from) / 2);
-        let is_short = downtime.length() <= DOWNTIME_SHORT_MAX;
-        if !is_short || self.durable.moved + downtime.length() > moved_max {
+        if self.counts_as_long(downtime) {
             if downtime.touches(awaited.opens, deadline) {
                 self.durable.downtime = Some(Downtime {
                     stepped: Duration::ZERO,
@@ -52,8 +50,33 @@ impl HeartbeatState {
                 self.move_deadline(downtime.stepped, now.min(downtime.to), effects);
             }
         } else if downtime.touches(counted_from, deadline) {
+            if downtime.touches(awaited.opens, deadline) {
+                self.record_short(downtime);
+            }
             self.move_deadline(downtime.length(), now.min(downtime.to), effects);
         }
+    }
+
+    /// Whether a downtime is too long to extend the deadline by, and therefore excuses a miss.
+    pub(super) fn counts_as_long(&self, downtime: Downtime) -> bool {
+        let window = self.awaited().map(|it| it.due.since(it.opens));
+        let allowed = self.every().or(window).unwrap_or_default() + self.heartbeat.spec.grace;
+        downtime.length() > DOWNTIME_SHORT_MAX
+            || self.durable.moved + downtime.length() > MOVED_MAX.max(allowed / 2)
+    }
+
+    /// Merges downtimes in quick succession, because together they can use up a job's retries.
+    fn record_short(&mut self, downtime: Downtime) {
+        let from = match self.durable.downtime {
+            Some(previous) if downtime.from <= previous.to + DOWNTIME_SHORT_MAX => previous.from,
+            Some(previous) if self.counts_as_long(previous) => return,
+            Some(_) | None => downtime.from,
+        };
+        self.durable.downtime = Some(Downtime {
+            from,
+            to: downtime.to,
+            stepped: Duration::ZERO,
+        });
     }
 
     fn move_deadline(&mut self, by: Duration, now: Time, effects: &mut Vec<Effect>) {

@@ -231,7 +231,8 @@ impl HeartbeatState {
 
     /// Lets the awaited ping go where we may have missed it ourselves; `false` where not.
     pub(super) fn excuse(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let (Some(awaited), Some(downtime)) = (self.awaited(), self.durable.downtime) else {
+        let downtime = self.durable.downtime.filter(|it| self.counts_as_long(*it));
+        let (Some(awaited), Some(downtime)) = (self.awaited(), downtime) else {
             return false;
         };
         self.durable.unobserved = Some(Unobserved {

@@ -338,3 +338,14 @@ fn pings_after_the_clock_was_set_back_count_also_when_they_are_put_again_after_a
     world.pass(secs(10));
     assert_eq!(world.status(), HeartbeatStatus::Down);
 }
+
+#[test]
+fn short_downtimes_in_quick_succession_count_as_one() {
+    for (between, alarms) in [(2, true), (12, false), (30, false), (31, true)] {
+        let mut world = hourly();
+        down_from(&mut world, at(BEGIN) + hours(1), secs(25));
+        world.pass(secs(between));
+        world.down_for(secs(2));
+        assert_eq!(alarm(world).is_some(), alarms, "{between} s apart");
+    }
+}

@@ -117,7 +117,7 @@ fn drive(draft: &HeartbeatDraft, events: &[Event], restarts: bool) -> World {
 struct Owed {
     anchor: Time,
     moved: Duration,
-    excused: Option<Time>,
+    excused: Option<(Time, Time)>,
 }
 
 proptest! {
@@ -163,14 +163,22 @@ proptest! {
                 down = *millis;
             }
             let length = Duration::from_millis(down);
-            let moved = owed.moved + length;
-            if length <= DOWNTIME_SHORT_MAX && moved <= MOVED_MAX.max(allowance / 2) {
-                owed.moved = moved;
-            } else if world.now >= owed.anchor + allowance / 2 {
-                owed.excused = Some(world.now);
+            let is_long = |length: Duration, moved: Duration| {
+                length > DOWNTIME_SHORT_MAX || moved + length > MOVED_MAX.max(allowance / 2)
+            };
+            if down > 0 && world.now >= owed.anchor + allowance / 2 {
+                owed.excused = match owed.excused.filter(|_| !is_long(length, owed.moved)) {
+                    Some((from, to)) if before <= to + DOWNTIME_SHORT_MAX => Some((from, world.now)),
+                    Some((from, to)) if is_long(to.since(from), owed.moved) => Some((from, to)),
+                    Some(_) | None => Some((before, world.now)),
+                };
+            }
+            if !is_long(length, owed.moved) {
+                owed.moved += length;
             }
             let mut deadline = owed.anchor + allowance + owed.moved;
-            if let Some(up_again) = owed.excused.filter(|_| world.now > deadline) {
+            let excuse = owed.excused.filter(|(from, to)| is_long(to.since(*from), owed.moved));
+            if let Some((_, up_again)) = excuse.filter(|_| world.now > deadline) {
                 owed = fresh(up_again);
                 deadline = up_again + allowance;
             }
