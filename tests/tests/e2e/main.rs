@@ -9,6 +9,7 @@ mod cli;
 mod dashboard;
 mod heartbeats;
 mod operations;
+mod released_paths;
 mod scene;
 mod status_pages;
 mod visit;
