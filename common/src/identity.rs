@@ -15,7 +15,6 @@ use sha2::{Digest, Sha256};
 
 use crate::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, TokenId, WarningId};
 use crate::monitor::Meaning;
-use crate::notify::row::{Purpose, RowSubject};
 use crate::time::Time;
 
 /// Into how many shards monitors are divided, whatever the number of their owners.
@@ -270,6 +269,32 @@ pub fn nonce(monitor: MonitorId, now: Time, counter: u64) -> u64 {
         .number(counter)
         .end();
     first_u64(&digest).max(1)
+}
+
+/// What a row is about.
+#[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum RowSubject {
+    /// An incident's transition.
+    Incident(IncidentId),
+    /// A warning.
+    Warning(WarningId),
+    /// A `channel test`, told apart by this text.
+    Test(String),
+}
+
+/// Why a row is sent.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum Purpose {
+    /// The transition itself.
+    Notice,
+    /// A copy of what this channel could not deliver.
+    Fallback(ChannelId),
+    /// The incident, to somebody who hears of it later because nobody has taken it.
+    Step,
+    /// A notice that a silence or a dependency holds back.
+    Held,
+    /// The nth reminder, from 1.
+    Reminder(u32),
 }
 
 /// The idempotency key of a notification, as in `webhook-id`: the same on every attempt, never

@@ -3,7 +3,6 @@
 //!
 //! Machines take an input and the time, and return effects: `on(&mut self, input, now)`. The
 //! daemons hold sockets, files and timers around them. ARCHITECTURE.md lists the folders.
-#![warn(missing_docs)]
 #![deny(clippy::wildcard_enum_match_arm)]
 
 pub mod account;

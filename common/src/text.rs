@@ -248,6 +248,15 @@ impl Lookalike {
     }
 }
 
+/// Whether a character only came along when a text was copied: a blank of any sort, a line break,
+/// a quote, or what is no text at all.
+#[must_use]
+pub fn is_pasted(c: char) -> bool {
+    const QUOTES: &str = "\"'`´‘’“”„«»";
+    const INVISIBLE: &str = "\u{200b}\u{200e}\u{200f}\u{2060}\u{feff}\u{fffd}";
+    c.is_whitespace() || c.is_control() || QUOTES.contains(c) || INVISIBLE.contains(c)
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -150,6 +150,17 @@ impl<'de> Deserialize<'de> for Time {
     }
 }
 
+/// What a `Retry-After` header asks for: seconds, or a date. `None` for what is neither.
+#[must_use]
+pub fn retry_after(value: &str, now: Time) -> Option<Duration> {
+    let value = value.trim();
+    if let Ok(seconds) = value.parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+    let at = jiff::fmt::rfc2822::parse(value).ok()?.timestamp();
+    Some(Time::from_millis(at.as_millisecond()).since(now))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

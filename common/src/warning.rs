@@ -9,7 +9,6 @@ use std::time::Duration;
 use crate::id::{ChannelId, WarningId};
 use crate::incident::MonitorFacts;
 use crate::monitor::Severity;
-use crate::notify::channel::event;
 use crate::outcome::Reason;
 use crate::time::Time;
 
@@ -74,16 +73,6 @@ impl WarningAbout {
             Self::DegradedCleared { .. } => DEGRADED_CLEARED,
             Self::CertificateExpiring { .. } => CERTIFICATE_EXPIRING,
             Self::DomainExpiring { .. } => DOMAIN_EXPIRING,
-        }
-    }
-
-    /// Its word in the `event` list of a route.
-    #[must_use]
-    pub const fn route_word(&self) -> &'static str {
-        match self {
-            Self::Degraded { .. } | Self::DegradedCleared { .. } => event::DEGRADED,
-            Self::CertificateExpiring { .. } => event::CERTIFICATE_EXPIRING,
-            Self::DomainExpiring { .. } => event::DOMAIN_EXPIRING,
         }
     }
 }

@@ -3,7 +3,6 @@
 //!
 //! Wire types stop at the door: what is absent, unknown or malformed in a message is refused when
 //! it is converted, and nothing behind that sees an `Option` that must not be empty.
-#![warn(missing_docs)]
 
 use std::sync::LazyLock;
 
@@ -18,7 +17,6 @@ pub mod proxy;
 /// The protocol between agents and coordinator, and the public API.
 pub mod v1 {
     #![allow(
-        missing_docs,
         unreachable_pub,
         clippy::allow_attributes_without_reason,
         clippy::large_enum_variant,
@@ -33,7 +31,6 @@ pub mod store {
     /// The first layout of stored records.
     pub mod v1 {
         #![allow(
-            missing_docs,
             unreachable_pub,
             clippy::allow_attributes_without_reason,
             clippy::large_enum_variant,

@@ -1,6 +1,5 @@
 //! The process kit of Vigilmon's daemons: what `common` must not know — clock, randomness,
 //! settings, signals, tasks, logs, TLS files — in one small place each, so that tests can bring their own.
-#![warn(missing_docs)]
 
 #[doc(hidden)]
 pub mod capacity;

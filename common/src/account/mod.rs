@@ -2,7 +2,6 @@
 //!
 //! [`Accounts`] holds the records. Its commands do not modify it: each returns an [`Update`], which the
 //! caller stores and then applies. Secrets never enter this module, only their digests and hashes.
-#![allow(missing_docs, reason = "a comment that repeats a name adds nothing")]
 
 use std::fmt;
 use std::str::FromStr;

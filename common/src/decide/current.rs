@@ -5,10 +5,8 @@ use std::time::Duration;
 use super::MonitorState;
 use super::scope::severity_in;
 use super::voter::Streak;
+use crate::incident::Incident;
 use crate::monitor::MonitorSpec;
-use crate::notify::reroute;
-use crate::notify::routing::Routing;
-use crate::notify::row::Row;
 use crate::outcome::Reason;
 use crate::time::Time;
 
@@ -67,25 +65,24 @@ impl MonitorState {
         }
     }
 
-    /// Rebuilds the open incident's record of waiting notifications if an older version stored it
-    /// without one. `outbox` contains the incident's rows.
-    pub fn rebuild_scheduled(
+    /// The open incident, if an older version stored it without its waiting notifications, and a copy
+    /// with the edits that such versions did not apply.
+    pub(crate) fn legacy_incident(
         &mut self,
         spec: &MonitorSpec,
-        outbox: &[&Row],
-        routing: &Routing,
-        now: Time,
-    ) {
-        let open = self.durable.incidents.open.as_mut();
-        if let Some(incident) = open.filter(|open| open.scheduled.is_missing) {
-            // Older versions did not apply edits to the incident.
-            let mut edited = incident.clone();
-            edited.set_subject(
-                self.facts.expand(),
-                severity_in(incident.scope, spec.severity),
-            );
-            *incident.scheduled = reroute::rebuild(*edited, outbox, &spec.notify, routing, now);
-        }
+    ) -> Option<(&mut Incident, Incident)> {
+        let stored = self
+            .durable
+            .incidents
+            .open
+            .as_deref_mut()
+            .filter(|open| open.scheduled.is_missing)?;
+        let mut edited = stored.clone();
+        edited.set_subject(
+            self.facts.expand(),
+            severity_in(stored.scope, spec.severity),
+        );
+        Some((stored, edited))
     }
 
     /// Updates the open incident's reason. It is unchanged while no agent is failing.

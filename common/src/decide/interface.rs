@@ -174,3 +174,14 @@ pub struct Said {
     /// Since when.
     pub since: Time,
 }
+
+/// What the latest checks of a monitor show about its open incident.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Checks {
+    /// They confirm the outage. Also used for subjects that cannot be checked.
+    Failing,
+    /// The incident is open only because of flapping, or is about to become regional.
+    Passing,
+    /// They are too old to justify a notification.
+    Outdated,
+}

@@ -65,6 +65,8 @@ pub use advice::{advice, all_advice, detection_bound, detection_time};
 pub use advice::{current_advice, quorum_advice};
 pub use constants::Constants;
 pub use flapping::Flapping;
+#[doc(hidden)]
+pub use interface::Checks;
 pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, Said};
 pub use outvoted::Outvoted;
 #[doc(hidden)]

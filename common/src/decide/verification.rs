@@ -7,13 +7,13 @@
 
 use std::time::Duration;
 
+use super::interface;
 use super::rounds::check_now;
 use super::rules::{self, SPACING};
 use super::voter::{Streak, Vote, Voter};
 use super::{Activity, Effect, MonitorState, Status, WARM_UP};
 use crate::id::AgentId;
 use crate::monitor::Monitor;
-use crate::notify::hold;
 use crate::result::{CheckResult, Run};
 use crate::time::Time;
 
@@ -106,12 +106,12 @@ impl MonitorState {
     /// What the checks that started at `since` or later show about the open incident.
     #[doc(hidden)]
     #[must_use]
-    pub fn checks_since(&self, since: Time) -> hold::Checks {
+    pub fn checks_since(&self, since: Time) -> interface::Checks {
         let Some(incident) = self.incident() else {
-            return hold::Checks::Passing;
+            return interface::Checks::Passing;
         };
         if incident.up_since().is_some() || self.refuted_since.is_some() {
-            return hold::Checks::Passing;
+            return interface::Checks::Passing;
         }
         let down = self.voters.iter().filter(|it| it.vote == Some(Vote::Down));
         let failures = down.map(|it| {
@@ -123,8 +123,8 @@ impl MonitorState {
         let decided_at = incident.last_scoped().map(|it| it.at);
         let failed_at = failures.min().flatten().max(decided_at);
         match self.verified_at() >= since || failed_at >= Some(since) {
-            true => hold::Checks::Failing,
-            false => hold::Checks::Outdated,
+            true => interface::Checks::Failing,
+            false => interface::Checks::Outdated,
         }
     }
 

@@ -43,6 +43,7 @@ mod token;
 #[cfg(test)]
 mod tests;
 
+pub use crate::text::is_pasted;
 pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_MIN};
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
@@ -57,7 +58,7 @@ pub use interface::{
 pub use marks::{Mark, marks};
 pub use output::{output_excerpt, stored_output};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, RID_MAX, Signal, failure_message, is_rid};
-pub use report::{Report, Unclear, is_pasted};
+pub use report::{Report, Unclear};
 pub use schedule::{Cron, Expected, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
 pub use slug::{is_slug, slug, slug_in_url, slug_taken};
 pub use state::HeartbeatState;

@@ -28,6 +28,7 @@ use serde_json::{Map, Value};
 use url::form_urlencoded;
 
 use super::{BODY_KEPT_MAX, Signal, is_rid};
+use crate::text::is_pasted;
 use crate::{form_data, scalar};
 
 /// What `status` and `state` may say. `running` is not among them: a service that says so is well,
@@ -347,15 +348,6 @@ fn heavier(present: Option<Signal>, other: Signal) -> Signal {
     };
     let present = present.filter(|present| weight(*present) >= weight(other));
     present.unwrap_or(other)
-}
-
-/// Whether a character only came along when a text was copied: a blank of any sort, a line break,
-/// a quote, or what is no text at all.
-#[must_use]
-pub fn is_pasted(c: char) -> bool {
-    const QUOTES: &str = "\"'`´‘’“”„«»";
-    const INVISIBLE: &str = "\u{200b}\u{200e}\u{200f}\u{2060}\u{feff}\u{fffd}";
-    c.is_whitespace() || c.is_control() || QUOTES.contains(c) || INVISIBLE.contains(c)
 }
 
 fn word(text: &str) -> Option<Signal> {

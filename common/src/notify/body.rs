@@ -67,10 +67,6 @@ pub struct Data {
 
 /// An incident within an event.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(
-    missing_docs,
-    reason = "the fields are those of `Incident`, and receivers rely on them"
-)]
 pub struct IncidentPart {
     pub id: String,
     pub scope: String,
@@ -90,10 +86,6 @@ pub struct IncidentPart {
 
 /// A transition within an event.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(
-    missing_docs,
-    reason = "the fields are those of `Transition`, and receivers rely on them"
-)]
 pub struct TransitionPart {
     pub seq: u32,
     pub kind: String,
@@ -106,10 +98,6 @@ pub struct TransitionPart {
 
 /// A monitor within an event.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(
-    missing_docs,
-    reason = "the fields are those of `MonitorFacts`, and receivers rely on them"
-)]
 pub struct MonitorPart {
     pub id: String,
     pub name: String,
@@ -130,10 +118,6 @@ pub struct MonitorPart {
 
 /// A reason within an event.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(
-    missing_docs,
-    reason = "the fields are those of `Reason`, and receivers rely on them"
-)]
 pub struct ReasonPart {
     pub code: String,
     pub text: String,
@@ -142,10 +126,6 @@ pub struct ReasonPart {
 
 /// Every assigned region, by id, in exactly one of the four lists.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-#[expect(
-    missing_docs,
-    reason = "the lists are the variants of `Standing`, and receivers rely on them"
-)]
 pub struct RegionsPart {
     pub failing: Vec<String>,
     pub passing: Vec<String>,
@@ -159,7 +139,6 @@ pub struct RegionsPart {
 
 /// Why a channel hears of an incident later than others: nobody has taken it.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(missing_docs, reason = "the fields are those of a route's step")]
 pub struct StepPart {
     pub route: String,
     /// Which step of the route, from 1.
@@ -170,7 +149,6 @@ pub struct StepPart {
 
 /// A cause within Vigilmon, within an event.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(missing_docs, reason = "the fields are those of `SystemFacts`")]
 pub struct SystemPart {
     pub about: String,
     pub summary: String,

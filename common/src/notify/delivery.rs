@@ -58,9 +58,8 @@ pub mod smtp;
 mod step;
 mod waiting;
 
-pub use answer::{
-    Answer, Attempted, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff, retry_after,
-};
+pub use crate::time::retry_after;
+pub use answer::{Answer, Attempted, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff};
 pub use effects::{Change, Effects, Input, Report};
 use queue::{Destination, Queues};
 pub use queue::{FAILING_AFTER, Limits};

@@ -2,7 +2,7 @@
 
 use super::channel::{Channel, ChannelKind};
 use crate::account::Email;
-use crate::heartbeat::is_pasted;
+use crate::text::is_pasted;
 
 /// Mail addresses out of texts that hold one or several, between `,` or `;`, each perhaps with a name
 /// (`Ana <ana@example.com>`) or as a link (`mailto:`). What is no address stays as it is, to be refused.

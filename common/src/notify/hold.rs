@@ -13,6 +13,7 @@
 use std::fmt;
 use std::time::Duration;
 
+pub use crate::decide::Checks;
 use crate::id::ChannelId;
 use crate::incident::{Dependencies, Incident, IncidentStatus};
 use crate::notify::dependencies::{self, Holder, Kind};
@@ -28,17 +29,6 @@ const REEVALUATE_AFTER: Duration = Duration::from_mins(10);
 const SILENCE_LOOKBACK: Duration = Duration::from_mins(10);
 /// The `last_error` of a row that is held for [`Reason::Passing`].
 pub(super) const PASSING: &str = "held while the checks pass";
-
-/// What the latest checks of a monitor show about its open incident.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Checks {
-    /// They confirm the outage. Also used for subjects that cannot be checked.
-    Failing,
-    /// The incident is open only because of flapping, or is about to become regional.
-    Passing,
-    /// They are too old to justify a notification.
-    Outdated,
-}
 
 /// Why a notification is held, in order of precedence.
 #[derive(Clone, Copy, Debug)]

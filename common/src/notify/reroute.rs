@@ -16,9 +16,12 @@
 
 use std::time::Duration;
 
+use crate::decide::MonitorState;
+use crate::heartbeat::HeartbeatState;
 use crate::id::ChannelId;
 use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
+use crate::monitor::MonitorSpec;
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
@@ -65,12 +68,39 @@ pub fn reroute(
     rows
 }
 
+impl MonitorState {
+    /// Rebuilds the open incident's record of waiting notifications if an older version stored it
+    /// without one. `outbox` contains the incident's outbox entries.
+    pub fn rebuild_scheduled(
+        &mut self,
+        spec: &MonitorSpec,
+        outbox: &[&Row],
+        routing: &Routing,
+        now: Time,
+    ) {
+        if let Some((stored, edited)) = self.legacy_incident(spec) {
+            *stored.scheduled = rebuild(edited, outbox, &spec.notify, routing, now);
+        }
+    }
+}
+
+impl HeartbeatState {
+    /// Rebuilds the open incident's record of waiting notifications if an older version stored it
+    /// without one. `outbox` contains the incident's outbox entries.
+    pub fn rebuild_scheduled(&mut self, outbox: &[&Row], routing: &Routing, now: Time) {
+        let notify = self.heartbeat().spec.notify.clone();
+        if let Some((stored, edited)) = self.legacy_incident() {
+            *stored.scheduled = rebuild(edited, outbox, &notify, routing, now);
+        }
+    }
+}
+
 /// Builds the record of waiting rows for an incident that an older version stored without one.
 /// `outbox` contains the incident's own rows.
 ///
 /// The notifications that the incident lacks at this point were canceled, or belong to changes made
 /// before the upgrade. They get an entry without a row, so that [`reroute`] never adds them.
-pub(crate) fn rebuild(
+fn rebuild(
     mut incident: Incident,
     outbox: &[&Row],
     notify: &[ChannelId],

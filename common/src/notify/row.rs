@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::id::{ChannelId, IncidentId, WarningId};
 use crate::identity::digest_key;
+pub use crate::identity::{Purpose, RowSubject};
 use crate::name::Region;
 use crate::notify::dependencies::HELD_BY;
 use crate::time::Time;
@@ -123,32 +124,6 @@ impl Row {
     pub fn is_held_by_dependency(&self) -> bool {
         self.is_waiting() && self.last_error.starts_with(HELD_BY)
     }
-}
-
-/// What a row is about.
-#[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum RowSubject {
-    /// An incident's transition.
-    Incident(IncidentId),
-    /// A warning.
-    Warning(WarningId),
-    /// A `channel test`, told apart by this text.
-    Test(String),
-}
-
-/// Why a row is sent.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Purpose {
-    /// The transition itself.
-    Notice,
-    /// A copy of what this channel could not deliver.
-    Fallback(ChannelId),
-    /// The incident, to somebody who hears of it later because nobody has taken it.
-    Step,
-    /// A notice that a silence or a dependency holds back.
-    Held,
-    /// The nth reminder, from 1.
-    Reminder(u32),
 }
 
 /// Where a row stands. All but `Pending` are settled.

@@ -16,8 +16,8 @@ use url::Url;
 use super::body::Body;
 use super::delivery::{Answer, RateLimit};
 use super::message::Message;
-use crate::heartbeat::is_pasted;
 use crate::problem::Problems;
+use crate::text::is_pasted;
 
 pub mod apprise;
 pub mod discord;

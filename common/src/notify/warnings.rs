@@ -175,6 +175,18 @@ fn picked(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<Cha
     asking.map(|(channel, _)| channel).collect()
 }
 
+impl WarningAbout {
+    /// Its word in the `event` list of a route.
+    #[must_use]
+    pub const fn route_word(&self) -> &'static str {
+        match self {
+            Self::Degraded { .. } | Self::DegradedCleared { .. } => event::DEGRADED,
+            Self::CertificateExpiring { .. } => event::CERTIFICATE_EXPIRING,
+            Self::DomainExpiring { .. } => event::DOMAIN_EXPIRING,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;

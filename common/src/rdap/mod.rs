@@ -12,10 +12,10 @@ use serde_json::Value;
 pub use self::bootstrap::{BOOTSTRAP_URL, Bootstrap, has_known_service};
 pub use self::cache::{Cached, Current, Entries, RETRY_AFTER, Resource};
 pub use self::registration::{FRESH_FOR, Registration};
-use crate::notify::delivery::retry_after;
 use crate::outcome::{Reason, ReasonCode};
 use crate::text;
 use crate::time::Time;
+use crate::time::retry_after;
 
 /// Maximum number of characters that a reason quotes from a response.
 const QUOTE_MAX: usize = 120;

@@ -21,6 +21,7 @@ use crate::channels::Checker;
 use crate::demo::DemoSite;
 use crate::demo::inbox::Inbox;
 use crate::engine::Handle;
+use crate::http::demo_page::DemoPage;
 use crate::http::{Hosts, PublicPages, Readiness};
 use crate::secret::{OpenError, SecretKey};
 use crate::token;
@@ -118,7 +119,15 @@ impl Demo {
         ping::url_with_base(&format!("http://{}", self.http), &self.key, heartbeat)
     }
 
-    pub(crate) fn access(&self) -> DemoAccess {
-        self.engine.clone().into()
+    pub(crate) fn into_page(self) -> DemoPage {
+        DemoPage {
+            access: self.engine.into(),
+            site: self.site,
+            site_address: self.site_address,
+            inbox: self.inbox,
+            status_page: self.status_page,
+            places: self.places,
+            stop: self.stop,
+        }
     }
 }

@@ -48,10 +48,8 @@ pub trait Notifier: Send + Sync {
 }
 
 /// Takes rows and tells nobody: for tests of what is not about messages.
-#[cfg(test)]
 pub(crate) struct NoopNotifier;
 
-#[cfg(test)]
 #[async_trait]
 impl Notifier for NoopNotifier {
     fn added(&self, _rows: Vec<Row>) {}

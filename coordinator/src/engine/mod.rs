@@ -43,7 +43,6 @@ mod uptime;
 pub(crate) use command::same_version;
 pub use command::{Actor, Arrival, CommandError, Object};
 pub use configuration::{Configuration, Plan, Save, Wanted, WantedChannel, WantedRegion};
-#[cfg(test)]
 pub(crate) use context::NoopNotifier;
 pub use context::Notifier;
 pub use directory::{

@@ -25,11 +25,18 @@ pub use crate::app::site::Site;
 use crate::metrics::metrics_page;
 use crate::token;
 
-pub mod demo;
+/// The demo page.
+pub mod demo {
+    pub use super::demo_page::PAGES_MAX;
+    pub use crate::app::site::Demo;
+}
+pub(crate) mod demo_page;
 mod forwarded_host;
+mod hosts;
 mod pages;
 mod ping;
 pub mod readiness;
+mod response;
 mod routes;
 mod serve;
 mod status;
@@ -37,10 +44,13 @@ mod status;
 mod testkit;
 
 pub(crate) use forwarded_host::forwarded_hosts;
+pub use hosts::{Hosts, Peer};
+pub(crate) use hosts::{KnownHost, host_of, named_host};
 pub use ping::Pings;
 pub(crate) use ping::{BufferedPing, PingBodySize};
 pub use readiness::Readiness;
-pub(crate) use routes::{Client, GivesWay, Handler, Routes};
+pub(crate) use response::{GivesWay, UNBUFFERED, alive, entity_tag};
+pub(crate) use routes::{Client, Handler, Routes};
 pub(crate) use serve::Admission;
 pub use serve::{HttpServer, serve};
 pub use status::PublicPages;
@@ -49,8 +59,6 @@ pub use status::PublicPages;
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Longest request body that is read.
 const BODY_MAX: usize = 64 * 1024;
-/// Has nginx pass on at once what comes bit by bit; otherwise it waits until a buffer is full.
-const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
 /// State of the health checks and `/metrics`.
 #[derive(Clone)]
@@ -66,71 +74,6 @@ impl Health {
             readiness: site.readiness.clone(),
         }
     }
-}
-
-/// Who sent a request, as far as the connection tells: through a proxy that is the proxy.
-#[derive(Clone, Copy, Debug)]
-pub struct Peer(pub IpAddr);
-
-/// Marks a request that names a host of the coordinator at which it arrived.
-#[derive(Clone, Copy)]
-pub(crate) struct KnownHost;
-
-/// The hosts that requests may name: `localhost`, the host of the public URL, and any IP address.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Hosts {
-    public: String,
-}
-
-impl Hosts {
-    /// The listen address has no effect and remains only for compatibility with earlier callers.
-    /// Behind NAT or a published container port, clients use an IP address that this process cannot
-    /// know.
-    #[must_use]
-    pub fn new(public_url: &Url, _listen: Option<SocketAddr>) -> Self {
-        let public = public_url.host_str().unwrap_or("localhost").to_owned();
-        Self { public }
-    }
-
-    /// Whether a Host header names one of them, whatever the port.
-    #[must_use]
-    pub fn allow(&self, header: &str) -> bool {
-        let host = host_of(header);
-        let bracketed = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
-        host.parse::<Ipv4Addr>().is_ok()
-            || bracketed.is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
-            || host.eq_ignore_ascii_case("localhost")
-            || host.eq_ignore_ascii_case(&self.public)
-    }
-
-    /// Whether a request is for one of them, or was accepted by the standby that forwarded it.
-    fn allow_request(&self, request: &Request) -> bool {
-        request.extensions().get::<KnownHost>().is_some()
-            || named_host(request).is_some_and(|host| self.allow(host))
-    }
-}
-
-/// A Host header without its port.
-fn host_of(header: &str) -> &str {
-    let end = match header.starts_with('[') {
-        true => header.find(']').map(|at| at + 1),
-        false => header.find(':'),
-    };
-    &header[..end.unwrap_or(header.len())]
-}
-
-/// The host that a request names, with its port.
-pub(crate) fn named_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
-    let header = request.headers().get(HOST).and_then(|h| h.to_str().ok());
-    // HTTP/2 names the host in the URI.
-    header.or_else(|| request.uri().authority().map(|a| a.as_str()))
-}
-
-/// The entity tag of a text: another text has another one.
-fn entity_tag(text: &str) -> String {
-    let digest = token::digest(text);
-    let digits = digest[..8].iter().map(|byte| format!("{byte:02x}"));
-    format!("\"{}\"", digits.collect::<String>())
 }
 
 /// All pages.
@@ -159,7 +102,7 @@ pub(crate) fn router_with_gateway(
         ))
         .merge(status::router(site.status_pages.clone()));
     let guarded = match demo {
-        Some(demo) => guarded.merge(demo::router(demo)),
+        Some(demo) => guarded.merge(demo_page::router(demo.into_page())),
         None => guarded,
     };
     let guarded = match BasePath::of(&site.public_url) {
@@ -212,10 +155,6 @@ async fn live() -> impl IntoResponse {
     alive()
 }
 
-pub(crate) fn alive() -> impl IntoResponse {
-    axum::Json(serde_json::json!({ "status": "live" }))
-}
-
 async fn ready(State(health): State<Health>) -> impl IntoResponse {
     let mut missing = health.readiness.missing();
     missing.extend(health.access.store_failure());
@@ -263,7 +202,7 @@ mod tests {
     fn every_route_is_found_below_the_path_of_a_public_url() {
         let sources = [
             include_str!("mod.rs"),
-            include_str!("demo.rs"),
+            include_str!("demo_page.rs"),
             include_str!("pages/account.rs"),
             include_str!("pages/mod.rs"),
             include_str!("pages/project_path.rs"),
@@ -278,35 +217,6 @@ mod tests {
         assert!(paths.len() > 20, "{paths:?}");
         for path in paths {
             assert!(is_served(path), "add {path} to those in common::public_url");
-        }
-    }
-
-    #[test]
-    fn only_ip_addresses_and_known_hostnames_are_served() {
-        let public = Url::parse("https://status.example.org:8443/").unwrap();
-        let hosts = Hosts::new(&public, "10.1.2.3:8440".parse().ok());
-        for good in [
-            "localhost:8440",
-            "127.0.0.1",
-            "[::1]:8440",
-            "Status.Example.Org",
-            "10.1.2.3:8440",
-            "192.168.1.5:9000",
-            "[fd00::2]",
-            "[::ffff:10.1.2.4]:9000",
-        ] {
-            assert!(hosts.allow(good), "{good}");
-        }
-        for bad in [
-            "evil.example",
-            "status.example.org.evil.example",
-            "",
-            "10.1.2.3.evil.example",
-            "localhost.evil.example:8440",
-            "[evil.example]",
-            "[::2",
-        ] {
-            assert!(!hosts.allow(bad), "{bad}");
         }
     }
 }

@@ -13,6 +13,7 @@ use http::{StatusCode, Uri};
 use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
 
+pub(super) use super::GivesWay;
 use super::serve::Ping;
 use super::{Hosts, Peer, Pings, PublicPages, status};
 
@@ -49,10 +50,6 @@ impl Client {
         }
     }
 }
-
-/// Marks an answer after which the connection closes while places are scarce: jobs that ping need one.
-#[derive(Clone, Copy)]
-pub(crate) struct GivesWay;
 
 /// See the module.
 pub(crate) struct Routes {

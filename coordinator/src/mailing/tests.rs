@@ -1,18 +1,33 @@
 use std::sync::Arc;
+use std::time::Duration;
 
+use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::mailing::{Event, Job};
 use vigilmon_common::status_page::subscriber::{Subscriber, SubscriberState};
-use vigilmon_common::status_page::{Language, Post, PostStatus};
+use vigilmon_common::status_page::{Language, Post, PostStatus, Slug, StatusPage};
 use vigilmon_common::time::Time;
 
 use super::{compose, redact};
 use crate::engine::{PublicPage, SubscriberEmail};
-use crate::store::tests::samples;
 
 fn post_email(title: &str, text: &str) -> SubscriberEmail {
-    let mut page = samples::status_page(1);
-    title.clone_into(&mut page.title);
-    (page.language, page.host) = (Language::English, None);
+    let page = StatusPage {
+        id: StatusPageId::from_bytes([1; 16]),
+        slug: Slug::parse("acme").unwrap(),
+        title: title.to_owned(),
+        entries: Vec::new(),
+        logo: None,
+        accent: None,
+        language: Language::English,
+        host: None,
+        subscriptions: true,
+        notify_after: Duration::ZERO,
+        password: None,
+        posted: 1,
+        created_at: Time::EPOCH,
+        version: 1,
+        project: Default::default(),
+    };
     let post = Post {
         number: 1,
         at: Time::EPOCH,

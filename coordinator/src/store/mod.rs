@@ -545,4 +545,4 @@ impl Stores {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

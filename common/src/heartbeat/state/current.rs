@@ -8,9 +8,6 @@ use super::format::{at, failure};
 use crate::heartbeat::interface::Effect;
 use crate::heartbeat::{Ping, Signal};
 use crate::incident::{Incident, MonitorFacts};
-use crate::notify::reroute;
-use crate::notify::routing::Routing;
-use crate::notify::row::Row;
 use crate::outcome::{REASON_TEXT_MAX, Reason, ReasonCode};
 use crate::time::Time;
 
@@ -40,17 +37,19 @@ impl HeartbeatState {
         incident.set_reason(&reason) || has_new_facts || was_edited
     }
 
-    /// Rebuilds the open incident's record of waiting notifications if an older version stored it
-    /// without one. `outbox` contains the incident's rows.
-    pub fn rebuild_scheduled(&mut self, outbox: &[&Row], routing: &Routing, now: Time) {
-        let (subject, spec) = (self.subject(), &self.heartbeat.spec);
-        let open = self.durable.incidents.open.as_mut();
-        if let Some(incident) = open.filter(|open| open.scheduled.is_missing) {
-            // Older versions did not apply edits to the incident.
-            let mut edited = incident.clone();
-            edited.set_subject(subject, spec.severity);
-            *incident.scheduled = reroute::rebuild(edited, outbox, &spec.notify, routing, now);
-        }
+    /// The open incident, if an older version stored it without its waiting notifications, and a copy
+    /// with the edits that such versions did not apply.
+    pub(crate) fn legacy_incident(&mut self) -> Option<(&mut Incident, Incident)> {
+        let subject = self.subject();
+        let stored = self
+            .durable
+            .incidents
+            .open
+            .as_mut()
+            .filter(|open| open.scheduled.is_missing)?;
+        let mut edited = stored.clone();
+        edited.set_subject(subject, self.heartbeat.spec.severity);
+        Some((stored, edited))
     }
 
     pub(super) fn subject(&self) -> MonitorFacts {

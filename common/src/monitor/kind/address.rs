@@ -16,11 +16,11 @@ use url::Host;
 
 use super::options::check_host;
 use crate::address::AddressPolicy;
-use crate::heartbeat::is_pasted;
 use crate::monitor::draft::bounds::cut;
 use crate::problem::Problems;
 use crate::redact;
 use crate::text::Lookalike;
+use crate::text::is_pasted;
 
 /// Longest text that is read, in bytes. A name has 253 at most; connection strings are longer.
 const ADDRESS_MAX: usize = 2048;

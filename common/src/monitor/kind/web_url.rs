@@ -2,10 +2,10 @@
 
 use url::Url;
 
-use crate::heartbeat::is_pasted;
 use crate::problem::Problems;
 use crate::redact;
 use crate::text::Lookalike;
+use crate::text::is_pasted;
 
 /// Maximum length of a URL, in bytes.
 const URL_MAX: usize = 4096;

@@ -9,10 +9,6 @@ use crate::time::Time;
 /// A heartbeat within an event, as it stood after the transition. It has either
 /// `expected_every_seconds`, or `cron` with `time_zone`.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-#[expect(
-    missing_docs,
-    reason = "the fields are those of `HeartbeatFacts`, and receivers rely on them"
-)]
 pub struct HeartbeatPart {
     pub state: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use crate::time::Time;
-
 /// Shortest time between two attempts of a row, and the base of the backoff.
 pub const RETRY_MIN: Duration = Duration::from_secs(5);
 /// Longest time that the backoff puts between two attempts of a row.
@@ -228,17 +226,6 @@ impl Answer {
     }
 }
 
-/// What a `Retry-After` header asks for: seconds, or a date. `None` for what is neither.
-#[must_use]
-pub fn retry_after(value: &str, now: Time) -> Option<Duration> {
-    let value = value.trim();
-    if let Ok(seconds) = value.parse() {
-        return Some(Duration::from_secs(seconds));
-    }
-    let at = jiff::fmt::rfc2822::parse(value).ok()?.timestamp();
-    Some(Time::from_millis(at.as_millisecond()).since(now))
-}
-
 /// How long to wait after the `failed`th failed attempt: anything from [`RETRY_MIN`] up to a
 /// bound that doubles with every failure until [`RETRY_MAX`], picked by `random`, so that many
 /// rows that failed together do not come back together.
@@ -253,6 +240,7 @@ pub fn backoff(failed: u32, random: u64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::time::{Time, retry_after};
 
     fn kind(status: u16) -> Option<FailureKind> {
         match Answer::of_status(status, None) {

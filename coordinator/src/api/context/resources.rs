@@ -64,7 +64,7 @@ impl Resources<'_> {
         self.0.ping_key().is_some()
     }
 
-    #[cfg(test)]
+    /// A project without resources, for the tests of pages. Each call leaks a directory.
     pub(crate) fn empty() -> Self {
         let directory = Box::leak(Box::<std::sync::RwLock<Directory>>::default());
         Self(directory.read().expect("a new lock is not poisoned"))

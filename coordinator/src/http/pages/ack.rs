@@ -24,35 +24,34 @@ struct AckPage<'a> {
     is_taken: bool,
 }
 
-impl IntoResponse for InvalidLink {
-    fn into_response(self) -> Response {
-        match self {
-            Self::Unknown => refused(
-                StatusCode::NOT_FOUND,
-                "Not found",
-                "This link is incomplete, or its channel was deleted.",
-                "Sign in to acknowledge the incident.",
-            ),
-            Self::Resolved => refused(
-                StatusCode::GONE,
-                "This incident is resolved",
-                "It no longer needs to be acknowledged.",
-                "",
-            ),
-        }
+fn invalid_link(error: InvalidLink) -> Response {
+    match error {
+        InvalidLink::Unknown => refused(
+            StatusCode::NOT_FOUND,
+            "Not found",
+            "This link is incomplete, or its channel was deleted.",
+            "Sign in to acknowledge the incident.",
+        ),
+        InvalidLink::Resolved => refused(
+            StatusCode::GONE,
+            "This incident is resolved",
+            "It no longer needs to be acknowledged.",
+            "",
+        ),
     }
 }
 
 pub(super) async fn page(State(pages): State<Pages>, Path(token): Path<String>) -> Response {
     let link = pages.ack_links.verify(&token);
     link.map(|link| shown(&pages, link.incident()))
-        .into_response()
+        .unwrap_or_else(invalid_link)
 }
 
 pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>) -> Response {
     // ntfy's web app presses from its own origin, and reports a failure unless it sees the answer.
     let readable = [(ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
-    (readable, acknowledge(&pages, &token).await).into_response()
+    let page = acknowledge(&pages, &token).await;
+    (readable, page.unwrap_or_else(invalid_link)).into_response()
 }
 
 async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, InvalidLink> {

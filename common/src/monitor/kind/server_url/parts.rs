@@ -4,7 +4,7 @@
 //! unencoded password for the path, which is displayed. Here the user info ends at the last `@`.
 
 use super::{ENCODING_REMEDY, Invalid};
-use crate::heartbeat::is_pasted;
+use crate::text::is_pasted;
 
 /// The parts of a URL, not yet decoded.
 pub(super) struct Parts<'a> {

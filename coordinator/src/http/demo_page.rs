@@ -23,7 +23,6 @@ use vigilmon_common::time::Time;
 
 use super::UNBUFFERED;
 use crate::api::access::demo::DemoAccess;
-pub use crate::app::site::Demo;
 use crate::demo::inbox::Inbox;
 use crate::demo::{DemoSite, UNAFFECTED_MONITORS};
 
@@ -41,28 +40,19 @@ const BEAT: Duration = Duration::from_secs(1);
 const DEED_HEADER: &str = "x-vigilmon-demo";
 
 #[derive(Clone)]
-struct DemoPage {
-    access: DemoAccess,
-    site: DemoSite,
-    site_address: SocketAddr,
-    inbox: Inbox,
-    status_page: Arc<OnceLock<StatusPageId>>,
+pub(crate) struct DemoPage {
+    pub(crate) access: DemoAccess,
+    pub(crate) site: DemoSite,
+    pub(crate) site_address: SocketAddr,
+    pub(crate) inbox: Inbox,
+    pub(crate) status_page: Arc<OnceLock<StatusPageId>>,
     /// One permit per open event stream.
-    places: Arc<Semaphore>,
-    stop: CancellationToken,
+    pub(crate) places: Arc<Semaphore>,
+    pub(crate) stop: CancellationToken,
 }
 
 /// The page and what it asks for.
-pub(super) fn router(demo: Demo) -> Router {
-    let demo = DemoPage {
-        access: demo.access(),
-        site: demo.site,
-        site_address: demo.site_address,
-        inbox: demo.inbox,
-        status_page: demo.status_page,
-        places: demo.places,
-        stop: demo.stop,
-    };
+pub(crate) fn router(demo: DemoPage) -> Router {
     Router::new()
         .route("/demo", get(page))
         .route("/demo/demo.css", get(style))
